@@ -105,11 +105,11 @@ class AclSession:
         try:
             refused = must_log_in(this, find(args), args)
             if refused is None:
-                row = lookup(args)
-                refused = refusal(this, row, args)
+                spec = lookup(args)
+                refused = refusal(this, spec, args)
             if refused is not None:
                 return error(refused)
-            answer = ANSWERS.get(row.name)
+            answer = ANSWERS.get(spec.name)
             return b"+OK\r\n" if answer is None else answer(this, args) or b""
         except CommandError as why:
             return error(str(why))

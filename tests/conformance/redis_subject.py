@@ -14,7 +14,7 @@ from attrs import define
 from tests.conformance.contract_remotes import RedisEngine
 from tests.conformance.subjects import Subject
 from tests.servers import KINDS
-from trio_dynomite.commands.row import Row, Spread
+from trio_dynomite.commands.spec import CommandSpec, Routing
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.data.stamp import HybridClock
 from trio_dynomite.errors import CommandError
@@ -36,19 +36,19 @@ class OnRedis(Subject):
         if self.rng.random() < 0.15:
             self.engine.lapse(self.store)
         try:
-            row = lookup(list(args))
+            spec = lookup(list(args))
         except CommandError:
             return Subject.__call__(self, *args)
-        if row.spread is Spread.KEYSPACE:
+        if spec.routing is Routing.KEYSPACE:
             return self._looking(args)
-        self._fetch(row, list(args))
+        self._fetch(spec, list(args))
         return Subject.__call__(self, *args)
 
-    def _fetch(self, row: Row, args: list[bytes]) -> None:
-        self.engine.at_hand(self.store, row.keys(args))
-        if row.more_keys is not None:
+    def _fetch(self, spec: CommandSpec, args: list[bytes]) -> None:
+        self.engine.at_hand(self.store, spec.keys(args))
+        if spec.more_keys is not None:
             try:
-                self.engine.at_hand(self.store, [*row.keys(args), *row.more_keys(self.ks, args)])
+                self.engine.at_hand(self.store, [*spec.keys(args), *spec.more_keys(self.ks, args)])
             except CommandError:
                 pass  # which the command will say, too
 

@@ -5,12 +5,12 @@ from typing import Any
 
 from attrs import define, field
 
-from trio_dynomite.commands.row import Row
 from trio_dynomite.commands.scripting.calls import NOT_ALLOWED, Calls
 from trio_dynomite.commands.scripting.function_commands import function_command
 from trio_dynomite.commands.scripting.host import ScriptHost
 from trio_dynomite.commands.scripting.machine import LUA_LIBRARY
 from trio_dynomite.commands.scripting.script_commands import script_command
+from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.coordinator.execute import Executor
 from trio_dynomite.errors import CommandError
@@ -20,11 +20,11 @@ from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.undo import Undo
 
 
-def beyond(row: Row, args: list[bytes], resp: int) -> bytes:
+def beyond(spec: CommandSpec, args: list[bytes], resp: int) -> bytes:
     """What a node answers in a script, as far as the comparison needs it."""
-    if row.name == "publish":
+    if spec.name == "publish":
         return ZERO
-    if row.name == "select":
+    if spec.name == "select":
         return OK
     raise CommandError(NOT_ALLOWED)
 
@@ -50,15 +50,15 @@ class ScriptSubject:
 
     def __call__(self, *args: bytes) -> bytes:
         try:
-            row = lookup(list(args))
-            if row.handler is not None:
-                return row.handler(self.ks, list(args))
-            return self._about_scripts(row, list(args))
+            spec = lookup(list(args))
+            if spec.handler is not None:
+                return spec.handler(self.ks, list(args))
+            return self._about_scripts(spec, list(args))
         except CommandError as refusal:
             return error(str(refusal))
 
-    def _about_scripts(self, row: Row, args: list[bytes]) -> bytes:
-        if row.name.startswith("script"):
+    def _about_scripts(self, spec: CommandSpec, args: list[bytes]) -> bytes:
+        if spec.name.startswith("script"):
             reply, change = script_command(self.host, args)
         else:
             reply, change = function_command(self.host, args, self.ks.resp)

@@ -107,10 +107,10 @@ class Pair:
 
 def is_of_one_slot(request: Request) -> bool:
     """Can it be a part of a transaction, whose keys must all be in one slot? SORT's patterns lead away."""
-    row = find(list(request))
+    spec = find(list(request))
     if request[0].upper().startswith(b"SORT") and {word.upper() for word in request} & {b"BY", b"GET"}:
         return False
-    return row is None or all(key.startswith(TAG) for key in row.keys(list(request)))
+    return spec is None or all(key.startswith(TAG) for key in spec.keys(list(request)))
 
 
 @define(eq=False)

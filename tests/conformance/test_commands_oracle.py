@@ -27,7 +27,7 @@ from tests.search import settings_for
 from trio_dynomite.commands.introspection import command, command_info
 from trio_dynomite.commands.patterns import matches
 from trio_dynomite.commands.reference import docs
-from trio_dynomite.commands.table import ROWS, SUBCOMMANDS, lookup, named
+from trio_dynomite.commands.table import SPECS, SUBCOMMANDS, lookup, named
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import error
 
@@ -182,8 +182,11 @@ def test_glob_patterns_match_the_same_keys_as_in_valkey(valkey: Connection, patt
 
 # ---- the table --------------------------------------------------------------------------------------
 
-LEAVES = [name for name in ROWS if name.decode() not in {*SUBCOMMANDS, *OURS_ALONE}] + [
-    row.name.encode() for rows in SUBCOMMANDS.values() for row in rows.values() if row.name not in OURS_ALONE
+LEAVES = [name for name in SPECS if name.decode() not in {*SUBCOMMANDS, *OURS_ALONE}] + [
+    spec.name.encode()
+    for specs in SUBCOMMANDS.values()
+    for spec in specs.values()
+    if spec.name not in OURS_ALONE
 ]
 
 
@@ -211,9 +214,9 @@ def test_command_list_has_all_of_valkeys(valkey: Connection, resp: int) -> None:
 
 @pytest.mark.parametrize("name", SUBCOMMANDS)
 def test_command_info_of_a_container_matches_valkey(valkey: Connection, resp: int, name: str) -> None:
-    row = named(name.encode())
-    assert row is not None
-    ours, theirs = command_info(row, resp), valkey(b"COMMAND", b"INFO", name.encode())
+    spec = named(name.encode())
+    assert spec is not None
+    ours, theirs = command_info(spec, resp), valkey(b"COMMAND", b"INFO", name.encode())
     ours_alone = ours[: ours.index(b"%s|" % name.encode())].rpartition(b"*10")[0].rpartition(b"*")[0]
     assert theirs.startswith(b"*1\r\n" + ours_alone)
 

@@ -24,7 +24,7 @@ XREAD COUNT 1; XREAD STREAMS a b 0 0; XREAD STREAMS a b 0; XREAD COUNT 1 STREAMS
 XREAD COUNT 1 COUNT 2; XREADGROUP GROUP STREAMS c STREAMS a 0; XINFO STREAM a; XGROUP CREATE s g 0
 OBJECT ENCODING a; OBJECT HELP; PUBLISH a b; SPUBLISH a b; SSUBSCRIBE a b; CLIENT LIST; PING
 """
-LINES = [line.strip() for row in REQUESTS.strip().splitlines() for line in row.split(";")]
+LINES = [line.strip() for spec in REQUESTS.strip().splitlines() for line in spec.split(";")]
 
 
 @pytest.mark.parametrize("line", LINES)

@@ -43,8 +43,8 @@ def held(subject: Subject, keys: list[bytes]) -> list[Any]:
 
 
 def keys_of(request: Request) -> list[bytes]:
-    row = find(list(request))
-    return [] if row is None or not row.takes(len(request)) else row.keys(list(request))
+    spec = find(list(request))
+    return [] if spec is None or not spec.takes(len(request)) else spec.keys(list(request))
 
 
 def check(subject: Subject, before: list[Request], undone: list[Request]) -> None:

@@ -5,29 +5,29 @@ import textwrap
 
 from tests.tidy.source import ROOT
 from trio_dynomite.commands.reference import key_specs
-from trio_dynomite.commands.row import Row, Spread
+from trio_dynomite.commands.spec import CommandSpec, Routing
 from trio_dynomite.commands.table import FAMILIES
 
 PATH = ROOT / "trio_dynomite" / "client" / "facts.py"
 
 
-def code(row: Row) -> str:
+def code(spec: CommandSpec) -> str:
     """How a command is routed: reads or writes, blocks, and where its first key stands."""
-    kind = "read" if "readonly" in row.flags else "write" if row.write else "other"
-    if "blocking" in row.flags:
+    kind = "read" if "readonly" in spec.flags else "write" if spec.write else "other"
+    if "blocking" in spec.flags:
         kind = f"blocking-{kind}"
-    return f"{kind} {place(row)}"
+    return f"{kind} {place(spec)}"
 
 
-def place(row: Row) -> str:
+def place(spec: CommandSpec) -> str:
     """The index of the first key; `count N` if the number of keys stands at N; `streams` behind that word."""
-    if row.first:
-        return str(row.first)
-    for spec in key_specs(row.name):
-        if spec["begin_search"]["type"] == "keyword":
+    if spec.first:
+        return str(spec.first)
+    for key_spec in key_specs(spec.name):
+        if key_spec["begin_search"]["type"] == "keyword":
             return "streams"
-        if spec["find_keys"]["type"] == "keynum":
-            return f"count {spec['begin_search']['spec']['index']}"
+        if key_spec["find_keys"]["type"] == "keynum":
+            return f"count {key_spec['begin_search']['spec']['index']}"
     return "0"
 
 
@@ -35,12 +35,12 @@ def wanted() -> str:
     groups: dict[str, list[str]] = {}
     spreads: dict[str, list[str]] = {}
     several = []
-    for row in (row for rows in FAMILIES.values() for row in rows):
-        groups.setdefault(code(row), []).append(row.name)
-        if row.first and not row.has_one_key:
-            several.append(row.name)
-        if row.spread in (Spread.SUM, Spread.GATHER, Spread.SCATTER):
-            spreads.setdefault(row.spread.value, []).append(row.name)
+    for spec in (spec for specs in FAMILIES.values() for spec in specs):
+        groups.setdefault(code(spec), []).append(spec.name)
+        if spec.first and not spec.has_one_key:
+            several.append(spec.name)
+        if spec.routing in (Routing.SUM, Routing.GATHER, Routing.SCATTER):
+            spreads.setdefault(spec.routing.value, []).append(spec.name)
     return (
         '"""How to route each command; `tests/tidy/test_client_facts.py` generates this table.\n\n'
         'Importing the table itself would take a quarter of a second and five megabytes."""\n\n'

@@ -43,7 +43,7 @@ class Denial:
     reason: Reason
     user: bytes
     command: str
-    """The row's name."""
+    """The spec's name."""
     object: bytes
     """The forbidden key, channel or database; for a command its name, for a pattern the option with it."""
 

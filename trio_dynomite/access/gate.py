@@ -9,7 +9,7 @@ from trio_dynomite.access.denial import Denial, Reason
 from trio_dynomite.access.touched import READ, WRITE
 from trio_dynomite.access.user import User
 from trio_dynomite.access.users import Users
-from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.spec import CommandSpec
 
 _STRANGERS_ARGUMENTS = 10
 _STRANGERS_BYTES = 16384
@@ -25,14 +25,14 @@ def too_much(count: int, size: int) -> str | None:
     return "unauthenticated bulk length" if size > _STRANGERS_BYTES else None
 
 
-def must_log_in(users: Users, user: User, row: Row | None) -> bool:
-    """Whether to refuse a command because the session must log in first. `row` is None for unknown commands.
+def must_log_in(users: Users, user: User, spec: CommandSpec | None) -> bool:
+    """Whether to refuse a command because the session must log in first. `spec` is None for unknown commands.
 
     The default user may have lost its password since the session began.
     """
     if user is not users.stranger or users.is_open:
         return False
-    return row is None or "no_auth" not in row.flags
+    return spec is None or "no_auth" not in spec.flags
 
 
 def acting(users: Users, user: User) -> User:
@@ -40,23 +40,25 @@ def acting(users: Users, user: User) -> User:
     return users.default if user is users.stranger and users.is_open else user
 
 
-def denial(users: Users, user: User, row: Row, args: list[bytes], database: int = 0) -> Denial | None:
+def denial(
+    users: Users, user: User, spec: CommandSpec, args: list[bytes], database: int = 0
+) -> Denial | None:
     """Return why `user` may not make a request in `database`, or None. The number of arguments must be
     valid."""
     user = acting(users, user)
-    return user.denial(row, args, database) or _refused_pattern(user, row, args, database)
+    return user.denial(spec, args, database) or _refused_pattern(user, spec, args, database)
 
 
-def _refused_pattern(user: User, row: Row, args: list[bytes], database: int) -> Denial | None:
+def _refused_pattern(user: User, spec: CommandSpec, args: list[bytes], database: int) -> Denial | None:
     """Refuse patterns, which stand for keys that no request names, unless the user may use all keys."""
-    if row.name == "debug" and args[1].upper() == b"POPULATE":
-        is_allowed = user.may_touch_every_key(row, args, database, WRITE)
-        return None if is_allowed else Denial(Reason.KEY, user.name, row.name, b"*")
-    if row.name not in ("sort", "sort_ro") or user.may_touch_every_key(row, args, database, READ):
+    if spec.name == "debug" and args[1].upper() == b"POPULATE":
+        is_allowed = user.may_touch_every_key(spec, args, database, WRITE)
+        return None if is_allowed else Denial(Reason.KEY, user.name, spec.name, b"*")
+    if spec.name not in ("sort", "sort_ro") or user.may_touch_every_key(spec, args, database, READ):
         return None
     for option, value in _options_of_sort(args):
         if option == b"GET" or (option == b"BY" and b"*" in value):
-            return Denial(Reason.PATTERN, user.name, row.name, option)
+            return Denial(Reason.PATTERN, user.name, spec.name, option)
     return None
 
 

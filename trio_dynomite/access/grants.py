@@ -8,7 +8,7 @@ from typing import NamedTuple
 from trio_dynomite.access import touched
 from trio_dynomite.access.selector import Selector
 from trio_dynomite.access.user import User
-from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.spec import CommandSpec
 
 _PREFIX = re.compile(rb"[^*?\[\\]*\*")
 
@@ -21,13 +21,13 @@ class Grant(NamedTuple):
     """Checks the keys without such a prefix; None if none of them is allowed."""
 
 
-def grants(user: User, row: Row, database: int) -> Iterator[Grant]:
+def grants(user: User, spec: CommandSpec, database: int) -> Iterator[Grant]:
     """Return the grants for a command that names no database and no patterns of keys.
 
     A request that one grant covers is allowed. Others may be allowed, too: `User.denial` decides."""
-    needs = touched.most_needs(row)
+    needs = touched.most_needs(spec)
     for selector in user.selectors:
-        if row.name in selector.allowed and selector.lets_select(database):
+        if spec.name in selector.allowed and selector.lets_select(database):
             yield _grant(selector, needs)
 
 

@@ -12,8 +12,8 @@ from trio_dynomite.access.selector import Selector
 from trio_dynomite.access.touched import READ, WRITE
 from trio_dynomite.access.words import has_spaces
 from trio_dynomite.commands.patterns import PATTERN_MAX
-from trio_dynomite.commands.row import Row
-from trio_dynomite.commands.table import ROWS, SUBCOMMANDS
+from trio_dynomite.commands.spec import CommandSpec
+from trio_dynomite.commands.table import SPECS, SUBCOMMANDS
 
 CATEGORIES = (
     *("keyspace", "read", "write", "set", "sortedset", "list", "hash", "string", "bitmap", "hyperloglog"),
@@ -21,12 +21,12 @@ CATEGORIES = (
     *("transaction", "scripting"),
 )
 """The categories in the order of ACL CAT."""
-EVERY_ROW: Mapping[str, Row] = {
-    row.name: row for rows in (ROWS, *SUBCOMMANDS.values()) for row in rows.values()
+EVERY_SPEC: Mapping[str, CommandSpec] = {
+    spec.name: spec for specs in (SPECS, *SUBCOMMANDS.values()) for spec in specs.values()
 }
-"""The node's own rows by their names. Rules cannot name those of modules, which a node learns after it has
+"""The node's own specs by their names. Rules cannot name those of modules, which a node learns after it has
 read its users, and which its peers may lack."""
-_EVERY_NAME = frozenset(EVERY_ROW)
+_EVERY_NAME = frozenset(EVERY_SPEC)
 
 SYNTAX = "Syntax error"
 UNKNOWN = "Unknown command or category name in ACL"
@@ -126,22 +126,22 @@ class Draft:
             self._change(names, word, allow)
         elif allow and bar:
             self._allow_first_argument(word, command, argument)
-        elif (row := _named(word)) is None:
+        elif (spec := _named(word)) is None:
             raise ValueError(UNKNOWN)
         else:
-            self._change(with_subcommands(row), row.name.encode(), allow)
+            self._change(with_subcommands(spec), spec.name.encode(), allow)
 
     def _allow_first_argument(self, word: bytes, command: bytes, argument: bytes) -> None:
         """Apply +command|argument, which allows a subcommand, or a command with this first argument."""
-        row = _named(command)
-        if row is None:
+        spec = _named(command)
+        if spec is None:
             raise ValueError(UNKNOWN)
-        if "|" in row.name:
+        if "|" in spec.name:
             raise ValueError(_ARGUMENT_OF_A_SUBCOMMAND)
         if not argument:
             raise ValueError(SYNTAX)
-        if row.name not in SUBCOMMANDS:
-            self._first.setdefault(row.name, {})[argument.lower()] = None
+        if spec.name not in SUBCOMMANDS:
+            self._first.setdefault(spec.name, {})[argument.lower()] = None
             self._note(b"+" + word.lower())
         elif (child := _named(word)) is None:
             raise ValueError(UNKNOWN)
@@ -164,8 +164,8 @@ class Draft:
             self._parts.setdefault(command, set()).add(name)
 
 
-def _named(name: bytes) -> Row | None:
-    return EVERY_ROW.get(name.lower().decode("utf-8", "replace"))
+def _named(name: bytes) -> CommandSpec | None:
+    return EVERY_SPEC.get(name.lower().decode("utf-8", "replace"))
 
 
 def _check(pattern: bytes) -> None:
@@ -187,9 +187,9 @@ def _databases(text: bytes) -> tuple[int, ...]:
     return tuple(sorted(found))
 
 
-def with_subcommands(row: Row) -> frozenset[str]:
-    """Return the names of `row` and of its subcommands."""
-    return frozenset([row.name, *(child.name for child in SUBCOMMANDS.get(row.name, {}).values())])
+def with_subcommands(spec: CommandSpec) -> frozenset[str]:
+    """Return the names of `spec` and of its subcommands."""
+    return frozenset([spec.name, *(child.name for child in SUBCOMMANDS.get(spec.name, {}).values())])
 
 
 @cache
@@ -200,5 +200,5 @@ def members(category: str) -> frozenset[str] | None:
     """
     if category not in CATEGORIES:
         return None
-    rows = [row for row in EVERY_ROW.values() if category in row.categories]
-    return frozenset().union(*map(with_subcommands, rows))
+    specs = [spec for spec in EVERY_SPEC.values() if category in spec.categories]
+    return frozenset().union(*map(with_subcommands, specs))

@@ -14,7 +14,7 @@ from trio_dynomite.access import touched
 from trio_dynomite.access.denial import Reason
 from trio_dynomite.access.touched import READ, WRITE, Key
 from trio_dynomite.commands.patterns import Glob, compile_glob
-from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.spec import CommandSpec
 
 _MARKS = {READ: b"%R~", WRITE: b"%W~", READ | WRITE: b"~"}
 
@@ -33,9 +33,9 @@ class Selector:
     """The permissions of a selector, and its rules for ACL LIST."""
 
     allowed: frozenset[str] = field(default=frozenset(), repr=False)
-    """The names of the allowed rows."""
+    """The names of the allowed specs."""
     first_arguments: Mapping[str, tuple[bytes, ...]] = field(factory=dict)
-    """For rows that are not allowed: the first arguments, in lower case, with which they are."""
+    """For specs that are not allowed: the first arguments, in lower case, with which they are."""
     begins_with_all: bool = False
     """Whether all commands were allowed before `commands`, or none."""
     commands: tuple[bytes, ...] = ()
@@ -87,29 +87,29 @@ class Selector:
         """Return the rules about commands."""
         return [b"+@all" if self.begins_with_all else b"-@all", *self.commands]
 
-    def lack(self, row: Row, args: list[bytes], keys: Sequence[Key], database: int) -> Lack | None:
+    def lack(self, spec: CommandSpec, args: list[bytes], keys: Sequence[Key], database: int) -> Lack | None:
         """Return why a request in `database` is refused, or None. The order of the checks is Valkey's."""
-        if self.databases is not None and touched.has_database(row):
-            refused = touched.refused_database(row, args, database, self.databases)
+        if self.databases is not None and touched.has_database(spec):
+            refused = touched.refused_database(spec, args, database, self.databases)
             if refused is not None:
                 return Lack(Reason.DATABASE, 0, refused)
-        if not self._lets_run(row, args):
-            return Lack(Reason.COMMAND, 0, row.name.encode())
-        return next(self._refused_keys(keys), None) or next(self._refused_channels(row, args), None)
+        if not self._lets_run(spec, args):
+            return Lack(Reason.COMMAND, 0, spec.name.encode())
+        return next(self._refused_keys(keys), None) or next(self._refused_channels(spec, args), None)
 
-    def _lets_run(self, row: Row, args: list[bytes]) -> bool:
-        if self._allows(row):
+    def _lets_run(self, spec: CommandSpec, args: list[bytes]) -> bool:
+        if self._allows(spec):
             return True
-        first = self.first_arguments.get(row.name, ())
+        first = self.first_arguments.get(spec.name, ())
         return len(args) > 1 and args[1].lower() in first
 
-    def _allows(self, row: Row) -> bool:
+    def _allows(self, spec: CommandSpec) -> bool:
         """Whether the command is allowed with any arguments. That of a module is if all commands are,
         unless its category is forbidden."""
-        if row.is_module:
-            forbidden = [b"-@%b" % category.encode() in self.commands for category in row.categories]
+        if spec.is_module:
+            forbidden = [b"-@%b" % category.encode() in self.commands for category in spec.categories]
             return self.begins_with_all and not any(forbidden)
-        return row.name in self.allowed or "no_auth" in row.flags
+        return spec.name in self.allowed or "no_auth" in spec.flags
 
     def _refused_keys(self, keys: Sequence[Key]) -> Iterator[Lack]:
         if self.key_patterns is not None:
@@ -127,8 +127,8 @@ class Selector:
                 return True
         return False
 
-    def _refused_channels(self, row: Row, args: list[bytes]) -> Iterator[Lack]:
-        for place, (channel, is_pattern) in enumerate(touched.channels(row, args)):
+    def _refused_channels(self, spec: CommandSpec, args: list[bytes]) -> Iterator[Lack]:
+        for place, (channel, is_pattern) in enumerate(touched.channels(spec, args)):
             if not self.lets_use(channel, is_pattern=is_pattern):
                 yield Lack(Reason.CHANNEL, place, channel)
 

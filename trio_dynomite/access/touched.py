@@ -10,7 +10,7 @@ from typing import NamedTuple
 from trio_dynomite.commands.key_places import keys_with_flags
 from trio_dynomite.commands.numeric import parse_int64
 from trio_dynomite.commands.reference import key_specs
-from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.spec import CommandSpec
 
 READ = 1
 WRITE = 2
@@ -40,55 +40,57 @@ class Key(NamedTuple):
     """READ, WRITE, both, or 0 if only properties of the key are read, as by TYPE and STRLEN."""
 
 
-def has_keys(row: Row) -> bool:
-    """Whether requests of `row` have keys. Channels that clients route like keys are not keys."""
-    return (row.first > 0 or row.keys_of is not None or row.name == "debug") and "pubsub" not in row.flags
+def has_keys(spec: CommandSpec) -> bool:
+    """Whether requests of `spec` have keys. Channels that clients route like keys are not keys."""
+    return (spec.first > 0 or spec.keys_of is not None or spec.name == "debug") and "pubsub" not in spec.flags
 
 
-def has_channels(row: Row) -> bool:
-    """Whether requests of `row` use channels."""
-    return row.name in _CHANNELS
+def has_channels(spec: CommandSpec) -> bool:
+    """Whether requests of `spec` use channels."""
+    return spec.name in _CHANNELS
 
 
-def has_database(row: Row) -> bool:
-    """Whether `row` accesses the data of a database."""
-    return has_keys(row) or row.name in _WITHOUT_KEY_PLACES or not _OF_A_DATABASE.isdisjoint(row.categories)
+def has_database(spec: CommandSpec) -> bool:
+    """Whether `spec` accesses the data of a database."""
+    return (
+        has_keys(spec) or spec.name in _WITHOUT_KEY_PLACES or not _OF_A_DATABASE.isdisjoint(spec.categories)
+    )
 
 
-def keys(row: Row, args: list[bytes]) -> list[Key]:
+def keys(spec: CommandSpec, args: list[bytes]) -> list[Key]:
     """Return the keys of a request in order, with the access that each needs.
 
     A key without a specification needs full access.
     """
-    if row.name == "debug":
+    if spec.name == "debug":
         return [Key(name, READ) for name in args[_DEBUG_KEYS.get(args[1].upper(), slice(0))]]
-    found = [Key(name, _needs(flags)) for name, flags in keys_with_flags(row, args)]
+    found = [Key(name, _needs(flags)) for name, flags in keys_with_flags(spec, args)]
     # A module may not specify its keys, and PFMERGE's specifications find none if it has no sources.
-    if row.is_module or (not found and row.keys_of is None and has_keys(row)):
+    if spec.is_module or (not found and spec.keys_of is None and has_keys(spec)):
         specified = {key.name for key in found}
-        found += [Key(name, READ | WRITE) for name in row.keys(args) if name not in specified]
+        found += [Key(name, READ | WRITE) for name in spec.keys(args) if name not in specified]
     return found
 
 
-def needs_of_one_key(row: Row) -> int | None:
-    """Return the access that a row with one key in a fixed position needs; None for other rows, or if it
+def needs_of_one_key(spec: CommandSpec) -> int | None:
+    """Return the access that a spec with one key in a fixed position needs; None for other specs, or if it
     depends on the arguments."""
-    return _needs_of_the_only_key(row.name) if row.has_one_key and has_keys(row) else None
+    return _needs_of_the_only_key(spec.name) if spec.has_one_key and has_keys(spec) else None
 
 
 @cache
 def _needs_of_the_only_key(name: str) -> int | None:
-    specs = key_specs(name)
-    if len(specs) != 1 or "variable_flags" in specs[0]["flags"]:
+    found = key_specs(name)
+    if len(found) != 1 or "variable_flags" in found[0]["flags"]:
         return None
-    return _needs(specs[0]["flags"])
+    return _needs(found[0]["flags"])
 
 
-def most_needs(row: Row) -> int:
-    """Return the access that suffices for every key of a row, with any options."""
+def most_needs(spec: CommandSpec) -> int:
+    """Return the access that suffices for every key of a spec, with any options."""
     found = 0
-    for spec in key_specs(row.name) or [{"flags": []}]:
-        found |= READ | WRITE if "variable_flags" in spec["flags"] else _needs(spec["flags"])
+    for key_spec in key_specs(spec.name) or [{"flags": []}]:
+        found |= READ | WRITE if "variable_flags" in key_spec["flags"] else _needs(key_spec["flags"])
     return found
 
 
@@ -101,35 +103,37 @@ def _needs(flags: list[str]) -> int:
     return found
 
 
-def channels(row: Row, args: list[bytes]) -> Iterator[tuple[bytes, bool]]:
+def channels(spec: CommandSpec, args: list[bytes]) -> Iterator[tuple[bytes, bool]]:
     """Return the channels of a request, and whether each is a pattern."""
-    place = _CHANNELS.get(row.name)
+    place = _CHANNELS.get(spec.name)
     if place is not None:
-        is_pattern = row.name == "psubscribe"
+        is_pattern = spec.name == "psubscribe"
         yield from [(channel, is_pattern) for channel in args[place]]
 
 
-def refused_database(row: Row, args: list[bytes], database: int, allowed: Container[int]) -> bytes | None:
+def refused_database(
+    spec: CommandSpec, args: list[bytes], database: int, allowed: Container[int]
+) -> bytes | None:
     """Return the argument that names a forbidden database, if there is any.
 
     The command itself rejects invalid numbers.
     """
-    for word in _named_databases(row.name, args):
+    for word in _named_databases(spec.name, args):
         number = parse_int64(word)
         if number is not None and number not in allowed:
             return word
-    if _uses_all_databases(row, args):
+    if _uses_all_databases(spec, args):
         return args[0]
-    if row.name in ("select", "swapdb") or (row.name == "debug" and args[1].upper() not in _DEBUG_DATA):
+    if spec.name in ("select", "swapdb") or (spec.name == "debug" and args[1].upper() not in _DEBUG_DATA):
         return None
     return None if database in allowed else args[0]
 
 
-def _uses_all_databases(row: Row, args: list[bytes]) -> bool:
-    if row.is_module:
+def _uses_all_databases(spec: CommandSpec, args: list[bytes]) -> bool:
+    if spec.is_module:
         # A storage server has all databases in one, so a module's search finds the keys of all.
-        return not row.keys(args)
-    return row.name == "flushall" or (row.name == "debug" and args[1].upper() == b"DIGEST")
+        return not spec.keys(args)
+    return spec.name == "flushall" or (spec.name == "debug" and args[1].upper() == b"DIGEST")
 
 
 def _named_databases(name: str, args: list[bytes]) -> list[bytes]:

@@ -16,7 +16,7 @@ from trio_dynomite.access import rules, touched
 from trio_dynomite.access.denial import Denial
 from trio_dynomite.access.passwords import hashed, is_hash
 from trio_dynomite.access.selector import Lack, Selector
-from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.errors import CommandError, ProtocolError
 from trio_dynomite.protocol.inline import split_arguments
 from trio_dynomite.protocol.replies import text_of
@@ -30,7 +30,7 @@ _BAD_HASH = (
 _NO_SUCH_PASSWORD = "The password you are trying to remove from the user does not exist"
 _IGNORED = frozenset([b"", b"sanitize-payload", b"skip-sanitize-payload"])
 """These are ignored, because payloads of RESTORE are always checked."""
-_WITHOUT_LOGIN = frozenset([name for name, row in rules.EVERY_ROW.items() if "no_auth" in row.flags])
+_WITHOUT_LOGIN = frozenset([name for name, spec in rules.EVERY_SPEC.items() if "no_auth" in spec.flags])
 
 
 @define(eq=False)
@@ -44,11 +44,11 @@ class User:
     """The password hashes (`passwords.hashed`)."""
     selectors: tuple[Selector, ...] = (Selector(),)
     free: frozenset[str] = field(default=frozenset(), repr=False)
-    """The names of the rows that are allowed with any arguments, so that nothing has to be checked."""
+    """The names of the specs that are allowed with any arguments, so that nothing has to be checked."""
     is_all: bool = False
-    """Whether these are all rows."""
+    """Whether these are all specs."""
     _by_key: Mapping[str, int] = field(factory=dict, repr=False, alias="by_key")
-    """Rows with one key in a fixed position that the user's own selector allows, with their access: only the
+    """Specs with one key in a fixed position that the user's own selector allows, with their access: only the
     key remains to be checked."""
 
     def change(self, words: Iterable[bytes]) -> None:
@@ -85,7 +85,7 @@ class User:
         self.is_enabled, self.needs_no_password = draft.is_enabled, draft.needs_no_password
         self.passwords, self.selectors = tuple(draft.passwords), (draft.root.selector(), *draft.others)
         self.free = frozenset(chain.from_iterable(map(_let_free, self.selectors)))
-        self.is_all = len(self.free) == len(rules.EVERY_ROW)
+        self.is_all = len(self.free) == len(rules.EVERY_SPEC)
         self._by_key = {} if self.is_all else _let_by_key(self.selectors[0])
 
     @property
@@ -99,27 +99,27 @@ class User:
         own, root, *others = self.definition
         return b" ".join([*own, *root, *[b"(%b)" % b" ".join(words) for words in others]])
 
-    def denial(self, row: Row, args: list[bytes], database: int = 0) -> Denial | None:
+    def denial(self, spec: CommandSpec, args: list[bytes], database: int = 0) -> Denial | None:
         """Return why a request in `database` is refused, or None. Its number of arguments must be valid."""
-        if row.name in self.free:
+        if spec.name in self.free:
             return None
-        needs = self._by_key.get(row.name)
-        if needs is not None and self.selectors[0].lets_touch(args[row.first], needs):
+        needs = self._by_key.get(spec.name)
+        if needs is not None and self.selectors[0].lets_touch(args[spec.first], needs):
             return None
-        keys = touched.keys(row, args) if touched.has_keys(row) else []
+        keys = touched.keys(spec, args) if touched.has_keys(spec) else []
         found: Lack | None = None
         for selector in self.selectors:
-            lack = selector.lack(row, args, keys, database)
+            lack = selector.lack(spec, args, keys, database)
             if lack is None:
                 return None
             if found is None or lack[:2] > found[:2]:
                 found = lack
         assert found is not None
-        return Denial(found.reason, self.name, row.name, found.object)
+        return Denial(found.reason, self.name, spec.name, found.object)
 
-    def may_run(self, row: Row, args: list[bytes]) -> str | None:
+    def may_run(self, spec: CommandSpec, args: list[bytes]) -> str | None:
         """Return the reason for refusing a request, or None."""
-        denial = self.denial(row, args)
+        denial = self.denial(spec, args)
         return None if denial is None else denial.reply
 
     def may_use_channel(self, channel: bytes, *, is_pattern: bool = False) -> bool:
@@ -127,11 +127,11 @@ class User:
         literally."""
         return any(selector.lets_use(channel, is_pattern=is_pattern) for selector in self.selectors)
 
-    def may_touch_every_key(self, row: Row, args: list[bytes], database: int, needs: int) -> bool:
+    def may_touch_every_key(self, spec: CommandSpec, args: list[bytes], database: int, needs: int) -> bool:
         """Whether one selector allows the request, and also the access `needs` to every key."""
-        keys = touched.keys(row, args)
+        keys = touched.keys(spec, args)
         return any(
-            selector.lets_touch_every_key(needs) and selector.lack(row, args, keys, database) is None
+            selector.lets_touch_every_key(needs) and selector.lack(spec, args, keys, database) is None
             for selector in self.selectors
         )
 
@@ -231,7 +231,7 @@ def _kept(rule: bytes) -> bytes:
 
 
 def _let_free(selector: Selector) -> frozenset[str]:
-    """Return the names of the rows that a selector allows with any arguments."""
+    """Return the names of the specs that a selector allows with any arguments."""
     free = selector.allowed | _WITHOUT_LOGIN
     for limit, names in zip(
         (selector.databases, selector.key_patterns, selector.channels), _limited(), strict=True
@@ -243,9 +243,9 @@ def _let_free(selector: Selector) -> frozenset[str]:
 
 @cache
 def _limited() -> list[frozenset[str]]:
-    """Return the names of the rows that use databases, keys, and channels."""
+    """Return the names of the specs that use databases, keys, and channels."""
     return [
-        frozenset([name for name, row in rules.EVERY_ROW.items() if uses(row)])
+        frozenset([name for name, spec in rules.EVERY_SPEC.items() if uses(spec)])
         for uses in (touched.has_database, touched.has_keys, touched.has_channels)
     ]
 
@@ -253,5 +253,5 @@ def _limited() -> list[frozenset[str]]:
 def _let_by_key(selector: Selector) -> dict[str, int]:
     if selector.databases is not None:
         return {}
-    needs = {name: touched.needs_of_one_key(rules.EVERY_ROW[name]) for name in selector.allowed}
+    needs = {name: touched.needs_of_one_key(rules.EVERY_SPEC[name]) for name in selector.allowed}
     return {name: found for name, found in needs.items() if found is not None}

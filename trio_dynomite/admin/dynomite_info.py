@@ -10,7 +10,7 @@ from collections import Counter
 from typing import TYPE_CHECKING
 
 from trio_dynomite import __version__
-from trio_dynomite.commands.table import FAMILIES, ROWS, SUBCOMMANDS
+from trio_dynomite.commands.table import FAMILIES, SPECS, SUBCOMMANDS
 from trio_dynomite.server.answers.info.node import resident_bytes
 
 if TYPE_CHECKING:
@@ -67,7 +67,7 @@ _KINDS = {
     "lrem": "lreqm",
 }
 _FAMILY_KINDS = {"lists": "lists", "sets": "sets", "hashes": "hashes", "sorted sets": "sortedsets"}
-_FAMILY_OF = {row.name: family for family, rows in FAMILIES.items() for row in rows}
+_FAMILY_OF = {spec.name: family for family, specs in FAMILIES.items() for spec in specs}
 
 
 def info(server: Server) -> dict[str, object]:
@@ -132,8 +132,8 @@ def _reads_and_writes(calls: Mapping[str, int]) -> tuple[int, int]:
 
 def _writes(name: str) -> bool:
     parent, _, child = name.partition("|")
-    row = SUBCOMMANDS.get(parent, {}).get(child.encode()) if child else ROWS.get(name.encode())
-    return row is not None and row.write
+    spec = SUBCOMMANDS.get(parent, {}).get(child.encode()) if child else SPECS.get(name.encode())
+    return spec is not None and spec.write
 
 
 def _by_kind(calls: Mapping[str, int]) -> dict[str, int]:

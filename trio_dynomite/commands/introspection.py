@@ -11,8 +11,8 @@ from trio_dynomite.commands.key_places import Access, has_keys, keys_with_flags
 from trio_dynomite.commands.patterns import compile_glob, pattern_argument
 from trio_dynomite.commands.reference import docs, key_specs, tips
 from trio_dynomite.commands.refusals import SYNTAX
-from trio_dynomite.commands.row import Row
-from trio_dynomite.commands.table import ROWS, SUBCOMMANDS, find, named
+from trio_dynomite.commands.spec import CommandSpec
+from trio_dynomite.commands.table import SPECS, SUBCOMMANDS, find, named
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import NULL, array, bulk, bulk_array, integer, mapping, set_of, simple
 
@@ -38,24 +38,24 @@ _FLAG_ORDER = (
 def command(args: list[bytes], resp: int) -> bytes:
     """Answer COMMAND and all its subcommands. `lookup` has passed `args`."""
     if len(args) == 1:
-        return array([command_info(row, resp) for row in ROWS.values()])
+        return array([command_info(spec, resp) for spec in SPECS.values()])
     return _ANSWERS[args[1].lower()](args[2:], resp)
 
 
-def command_info(row: Row, resp: int) -> bytes:
-    """Return the ten fields of `row` in the replies to COMMAND and COMMAND INFO."""
-    flags = [simple(flag) for flag in _FLAG_ORDER if flag in row.flags]
-    children = SUBCOMMANDS.get(row.name, {}).values()
+def command_info(spec: CommandSpec, resp: int) -> bytes:
+    """Return the ten fields of `spec` in the replies to COMMAND and COMMAND INFO."""
+    flags = [simple(flag) for flag in _FLAG_ORDER if flag in spec.flags]
+    children = SUBCOMMANDS.get(spec.name, {}).values()
     fields = [
-        bulk(row.name.encode()),
-        integer(row.arity),
+        bulk(spec.name.encode()),
+        integer(spec.arity),
         set_of(flags, resp),
-        integer(row.first),
-        integer(row.last),
-        integer(row.step),
-        set_of([simple(f"@{category}") for category in row.categories], resp),
-        set_of([bulk(tip.encode()) for tip in tips(row.name)], resp),
-        set_of([encode_tree(spec, resp) for spec in key_specs(row.name)], resp),
+        integer(spec.first),
+        integer(spec.last),
+        integer(spec.step),
+        set_of([simple(f"@{category}") for category in spec.categories], resp),
+        set_of([bulk(tip.encode()) for tip in tips(spec.name)], resp),
+        set_of([encode_tree(key_spec, resp) for key_spec in key_specs(spec.name)], resp),
         array([command_info(child, resp) for child in children]),
     ]
     return array(fields)
@@ -68,9 +68,9 @@ def get_keys(args: list[bytes]) -> list[bytes]:
 
 def get_keys_and_flags(args: list[bytes]) -> list[Access]:
     """Return each key of the request `args` with its flags. Raises CommandError like `get_keys`."""
-    row = _row_with_keys(args)
-    found = keys_with_flags(row, args)
-    if not found and "no_mandatory_keys" not in row.flags:
+    spec = _spec_with_keys(args)
+    found = keys_with_flags(spec, args)
+    if not found and "no_mandatory_keys" not in spec.flags:
         raise CommandError("ERR Invalid arguments specified for command")
     return found
 
@@ -78,53 +78,53 @@ def get_keys_and_flags(args: list[bytes]) -> list[Access]:
 def command_list(filter: Sequence[bytes], resp: int) -> bytes:
     """COMMAND LIST, with `filter` the words after LIST: nothing, or FILTERBY MODULE | ACLCAT | PATTERN x."""
     if not filter:
-        return bulk_array([row.name.encode() for row in _everything()])
+        return bulk_array([spec.name.encode() for spec in _everything()])
     if len(filter) != 3 or filter[0].upper() != b"FILTERBY":
         raise CommandError(SYNTAX)
     keep = _filter(filter[1].upper(), filter[2])
-    return bulk_array([row.name.encode() for row in _everything() if keep(row)])
+    return bulk_array([spec.name.encode() for spec in _everything() if keep(spec)])
 
 
-def _filter(kind: bytes, value: bytes) -> Callable[[Row], bool]:
+def _filter(kind: bytes, value: bytes) -> Callable[[CommandSpec], bool]:
     match kind:
         case b"MODULE":
-            return lambda row: False
+            return lambda spec: False
         case b"ACLCAT":
             category = value.decode("utf-8", "replace").lower()
-            return lambda row: category in row.categories
+            return lambda spec: category in spec.categories
         case b"PATTERN":
             glob = compile_glob(pattern_argument(value), ignore_case=True)
-            return lambda row: bool(glob(row.name.encode()))
+            return lambda spec: bool(glob(spec.name.encode()))
     raise CommandError(SYNTAX)
 
 
-def _everything() -> Iterator[Row]:
-    for row in ROWS.values():
-        yield row
-        yield from SUBCOMMANDS.get(row.name, {}).values()
+def _everything() -> Iterator[CommandSpec]:
+    for spec in SPECS.values():
+        yield spec
+        yield from SUBCOMMANDS.get(spec.name, {}).values()
 
 
-def _row_with_keys(args: list[bytes]) -> Row:
-    row = find(args)
-    if row is None:
+def _spec_with_keys(args: list[bytes]) -> CommandSpec:
+    spec = find(args)
+    if spec is None:
         raise CommandError("ERR Invalid command specified")
-    if not has_keys(row):
+    if not has_keys(spec):
         raise CommandError("ERR The command has no key arguments")
-    if not row.takes(len(args)):
+    if not spec.takes(len(args)):
         raise CommandError("ERR Invalid number of arguments specified for command")
-    return row
+    return spec
 
 
 def _info(names: list[bytes], resp: int) -> bytes:
     if not names:
-        return array([command_info(row, resp) for row in ROWS.values()])
-    rows = [named(name) for name in names]
-    return array([NULL[resp] if row is None else command_info(row, resp) for row in rows])
+        return array([command_info(spec, resp) for spec in SPECS.values()])
+    specs = [named(name) for name in names]
+    return array([NULL[resp] if spec is None else command_info(spec, resp) for spec in specs])
 
 
 def _docs(names: list[bytes], resp: int) -> bytes:
-    rows = [named(name) for name in names] if names else ROWS.values()
-    return command_docs([row for row in rows if row is not None], resp)
+    specs = [named(name) for name in names] if names else SPECS.values()
+    return command_docs([spec for spec in specs if spec is not None], resp)
 
 
 def _keys_and_flags(args: list[bytes], resp: int) -> bytes:
@@ -133,7 +133,7 @@ def _keys_and_flags(args: list[bytes], resp: int) -> bytes:
 
 
 _ANSWERS: dict[bytes, Callable[[list[bytes], Any], bytes]] = {
-    b"count": lambda args, resp: integer(len(ROWS)),
+    b"count": lambda args, resp: integer(len(SPECS)),
     b"docs": _docs,
     b"getkeys": lambda args, resp: bulk_array(get_keys(args)),
     b"getkeysandflags": _keys_and_flags,
@@ -147,9 +147,9 @@ _SETS = frozenset(["flags", "history", "doc_flags"])
 _SIMPLE = frozenset(["flags", "doc_flags"])
 
 
-def command_docs(rows: Iterable[Row], resp: int) -> bytes:
-    """The COMMAND DOCS reply for `rows`: a map from name to documentation."""
-    pairs = [(bulk(row.name.encode()), encode_tree(docs(row.name), resp)) for row in rows]
+def command_docs(specs: Iterable[CommandSpec], resp: int) -> bytes:
+    """The COMMAND DOCS reply for `specs`: a map from name to documentation."""
+    pairs = [(bulk(spec.name.encode()), encode_tree(docs(spec.name), resp)) for spec in specs]
     return mapping(pairs, resp)
 
 

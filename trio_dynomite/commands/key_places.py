@@ -3,7 +3,7 @@
 A key specification says where keys begin (at an index, or after a keyword), how far they go (a range, or a
 number among the arguments) and how they are used. For a few commands this depends on the arguments, so Valkey
 calls a function instead (`getKeysFromCommandWithSpecs` in its `db.c`), and so does this module. Routing uses
-`Row.keys`, which finds the same keys in every valid request.
+`CommandSpec.keys`, which finds the same keys in every valid request.
 """
 
 from collections.abc import Callable, Mapping
@@ -13,7 +13,7 @@ from typing import Any, TypeAlias
 from trio_dynomite.commands.keys.sort_options import sort_keys
 from trio_dynomite.commands.numeric import parse_int64
 from trio_dynomite.commands.reference import key_specs
-from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.commands.streams.read_options import keys_of as stream_keys
 
 Access: TypeAlias = tuple[bytes, list[str]]
@@ -29,36 +29,36 @@ _GEO_OPTIONS = 5
 _MIGRATE_OPTIONS = 6
 
 
-def has_keys(row: Row) -> bool:
-    """Whether requests of `row` can name keys. Channels have positions in the table, too, but are not
+def has_keys(spec: CommandSpec) -> bool:
+    """Whether requests of `spec` can name keys. Channels have positions in the table, too, but are not
     keys."""
-    return bool(_specs(row.name))
+    return bool(_specs(spec.name))
 
 
-def keys_with_flags(row: Row, args: list[bytes]) -> list[Access]:
+def keys_with_flags(spec: CommandSpec, args: list[bytes]) -> list[Access]:
     """Return each key of the request `args` with its flags; nothing if the request is invalid."""
-    ask = _ASKED.get(row.name)
+    ask = _ASKED.get(spec.name)
     if ask is not None and (asked := ask(args)) is not None:
         return asked
     found: list[Access] = []
-    for spec in _specs(row.name):
-        places = _places(spec, args)
+    for key_spec in _specs(spec.name):
+        places = _places(key_spec, args)
         if places is None:
             return []
-        found += [(args[at], spec["flags"]) for at in places]
+        found += [(args[at], key_spec["flags"]) for at in places]
     return found
 
 
 def _specs(name: str) -> list[dict[str, Any]]:
-    return [spec for spec in key_specs(name) if "not_key" not in spec["flags"]]
+    return [key_spec for key_spec in key_specs(name) if "not_key" not in key_spec["flags"]]
 
 
-def _places(spec: dict[str, Any], args: list[bytes]) -> range | None:
+def _places(key_spec: dict[str, Any], args: list[bytes]) -> range | None:
     """Return the indexes of the keys of one specification; None if they exceed the arguments."""
-    first = _first(spec["begin_search"], args)
+    first = _first(key_spec["begin_search"], args)
     if first == 0:
         return range(0)
-    kind, finds = spec["find_keys"]["type"], spec["find_keys"]["spec"]
+    kind, finds = key_spec["find_keys"]["type"], key_spec["find_keys"]["spec"]
     step = finds["keystep"]
     if kind == "keynum":
         number = parse_int64(args[first]) if first < len(args) else None

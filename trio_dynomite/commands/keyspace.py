@@ -257,7 +257,7 @@ class Keyspace(Protocol):
 
     @property
     def call(self) -> Callable[..., bytes]:
-        """Runs a command within the running one, from its row, arguments and protocol."""
+        """Runs a command within the running one, from its spec, arguments and protocol."""
 
     @property
     def has_types(self) -> bool:

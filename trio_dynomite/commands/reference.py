@@ -1,4 +1,4 @@
-"""What clients can ask about commands beyond their rows: tips, key specifications, documentation.
+"""What clients can ask about commands beyond their specs: tips, key specifications, documentation.
 
 `reference.json` has these parts of COMMAND INFO and COMMAND DOCS, one command a line. It is edited by hand,
 and loaded on first use. Its facts equal Valkey 9.1's, which `tests/conformance` checks. Its sentences are our

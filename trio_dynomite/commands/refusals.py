@@ -31,7 +31,7 @@ def check_size(size: int, most: int) -> None:
 
 
 def wrong_arity(name: str) -> str:
-    """Return the error for a wrong number of arguments; `name` is the row's."""
+    """Return the error for a wrong number of arguments; `name` is the spec's."""
     return f"ERR wrong number of arguments for '{name}' command"
 
 

@@ -1,19 +1,19 @@
-"""The rows of the commands that run Lua.
+"""The specs of the commands that run Lua.
 
 Flags, arities, key positions and categories are Valkey 9.1's own (its COMMAND INFO). EVAL, EVALSHA and FCALL
 lack the write flag, but their scripts may write, so they are routed like writes.
 """
 
 from trio_dynomite.commands.keyspace import Keyspace
-from trio_dynomite.commands.row import NO_KEYS, OTHER_WRITE, Row, Spread, keys_after, row
+from trio_dynomite.commands.spec import NO_KEYS, OTHER_WRITE, CommandSpec, Routing, keys_after, spec
 
 _RUNS = "noscript stale skip_monitor no_mandatory_keys movablekeys"
 _SLOW = "slow scripting"
 _WRITE = "write slow scripting"
 
 
-def _runs(name: str) -> Row:
-    """Make the row of a command that runs a script, with a method of the script host (`ks.scripts`)."""
+def _runs(name: str) -> CommandSpec:
+    """Make the spec of a command that runs a script, with a method of the script host (`ks.scripts`)."""
     method, _, readonly = name.partition("_")
 
     def run(ks: Keyspace, args: list[bytes]) -> bytes:
@@ -21,17 +21,17 @@ def _runs(name: str) -> Row:
         return reply
 
     flags = f"readonly {_RUNS}" if readonly else _RUNS
-    made = row(name, -3, flags, _SLOW, run, keys=NO_KEYS, keys_of=keys_after(2))
+    made = spec(name, -3, flags, _SLOW, run, keys=NO_KEYS, keys_of=keys_after(2))
     if not readonly:  # Redis does not show the flag
         made.write, made.write_kind = True, OTHER_WRITE
     return made
 
 
-def _about(name: str, arity: int, flags: str, categories: str = _SLOW) -> Row:
-    return row(name, arity, flags, categories, keys=NO_KEYS, spread=Spread.SESSION)
+def _about(name: str, arity: int, flags: str, categories: str = _SLOW) -> CommandSpec:
+    return spec(name, arity, flags, categories, keys=NO_KEYS, routing=Routing.SESSION)
 
 
-SCRIPT_ROWS: tuple[Row, ...] = (
+SCRIPT_SPECS: tuple[CommandSpec, ...] = (
     _runs("eval"),
     _runs("eval_ro"),
     _runs("evalsha"),

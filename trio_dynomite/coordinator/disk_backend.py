@@ -29,7 +29,7 @@ from trio_dynomite.storage.reads import NOT_READ
 from trio_dynomite.storage.rocksdb.store import RocksStore
 
 if TYPE_CHECKING:
-    from trio_dynomite.commands.row import Row
+    from trio_dynomite.commands.spec import CommandSpec
     from trio_dynomite.coordinator.coordinator import Coordinator
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
@@ -58,19 +58,19 @@ class _Run:
     steps: int = 0
     is_stopped: bool = False
 
-    def must_stop(self, row: Row, args: list[bytes]) -> bool:
+    def must_stop(self, spec: CommandSpec, args: list[bytes]) -> bool:
         """Whether a command lacks anything. If so, that is fetched, and the attempt is undone."""
         if not self.steps:
             self.stamp = self.keyspace.clock.last
         uses = (one for one in uses_of([args]) if not isinstance(one[1], Guess))
-        self.is_stopped = not (self._has(lambda: (row.keys(args), uses)) and self.has_lookups(row, args))
+        self.is_stopped = not (self._has(lambda: (spec.keys(args), uses)) and self.has_lookups(spec, args))
         if self.is_stopped:
             self.keyspace.clock.last = self.stamp  # else the client's node would wait for its effects
         return self.is_stopped
 
-    def has_lookups(self, row: Row, args: list[bytes]) -> bool:
+    def has_lookups(self, spec: CommandSpec, args: list[bytes]) -> bool:
         """Whether the keys of a SORT's patterns are here: those of BY, and then those of GET."""
-        if row.more_keys is None:
+        if spec.more_keys is None:
             return True
         self.keyspace.looked = NOT_READ
         try:
@@ -107,71 +107,73 @@ class DiskBackend(Backend):
         scripts = self.coordinator.keyspace.scripts
         return self._is_sorting or (scripts is not None and scripts.is_running)
 
-    def may_hold(self, row: Row, args: list[bytes]) -> bool:
+    def may_hold(self, spec: CommandSpec, args: list[bytes]) -> bool:
         """As in `Backend`. What a request names was fetched before it was submitted."""
-        return self.may_hold_for_more(row, args)
+        return self.may_hold_for_more(spec, args)
 
-    def may_hold_for_more(self, row: Row, args: list[bytes]) -> bool:
+    def may_hold_for_more(self, spec: CommandSpec, args: list[bytes]) -> bool:
         """As in `Backend`. If SORT needs several replica sets, `multi_key/gather.py` fetches its keys."""
-        if row.has_one_key or not self._fetcher.careful:
+        if spec.has_one_key or not self._fetcher.careful:
             return False
-        if row.more_keys is None:
-            return is_script(row, args)
+        if spec.more_keys is None:
+            return is_script(spec, args)
         coordinator = self.coordinator
-        return len(coordinator.table.of_keys(row.keys(args))) == 1 and not reads_more_keys(
-            coordinator.router, row, args
+        return len(coordinator.table.of_keys(spec.keys(args))) == 1 and not reads_more_keys(
+            coordinator.router, spec, args
         )
 
-    def submit_to(self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+    def submit_to(
+        self, replica_set: ReplicaSet, spec: CommandSpec, args: list[bytes], caller: Caller
+    ) -> bytes | None:
         """Route a command to `replica_set`, and hold it if it lacks something there."""
-        if row.has_one_key:
-            return self.router.dispatch_to(replica_set, row, args, caller)
-        if not (self.may_hold_for_more(row, args) and self._can_wait(replica_set, row, caller)):
-            return self._submit_now(replica_set, row, args, caller)
+        if spec.has_one_key:
+            return self.router.dispatch_to(replica_set, spec, args, caller)
+        if not (self.may_hold_for_more(spec, args) and self._can_wait(replica_set, spec, caller)):
+            return self._submit_now(replica_set, spec, args, caller)
         passed = caller.steps if isinstance(caller, Forward) and caller.args is args else 0
         self._fetcher.careful -= not passed
         coordinator = self.coordinator
-        until_s = coordinator.read_mono_s() + _RUN_MAX_S if row.more_keys is None else inf
+        until_s = coordinator.read_mono_s() + _RUN_MAX_S if spec.more_keys is None else inf
         run = _Run(coordinator.keyspace, self._go_on, passed, lambda: coordinator.read_mono_s() > until_s)
-        if row.more_keys is None:
-            reply = self._try_script(run, replica_set, row, args, caller)
+        if spec.more_keys is None:
+            reply = self._try_script(run, replica_set, spec, args, caller)
             if not run.is_stopped:
                 return reply
-        elif run.has_lookups(row, args):
-            return self._submit_now(replica_set, row, args, caller)
+        elif run.has_lookups(spec, args):
+            return self._submit_now(replica_set, spec, args, caller)
         self._held[run] = request = coordinator.forwarder.hold(
-            replica_set, row, args, caller, goes_first=True
+            replica_set, spec, args, caller, goes_first=True
         )
         request.steps = run.steps
         return None
 
     def _submit_now(
-        self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller
+        self, replica_set: ReplicaSet, spec: CommandSpec, args: list[bytes], caller: Caller
     ) -> bytes | None:
-        before, self._is_sorting = self._is_sorting, row.more_keys is not None
+        before, self._is_sorting = self._is_sorting, spec.more_keys is not None
         try:
-            return self.router.dispatch_to(replica_set, row, args, caller)
+            return self.router.dispatch_to(replica_set, spec, args, caller)
         finally:
             self._is_sorting = before
 
     def _try_script(
-        self, run: _Run, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller
+        self, run: _Run, replica_set: ReplicaSet, spec: CommandSpec, args: list[bytes], caller: Caller
     ) -> bytes | None:
         self.coordinator.keyspace.scripts.must_stop = run.must_stop
         try:
-            return self.router.dispatch_to(replica_set, row, args, caller)
+            return self.router.dispatch_to(replica_set, spec, args, caller)
         finally:
             self.coordinator.keyspace.scripts.must_stop = None
 
-    def _can_wait(self, replica_set: ReplicaSet, row: Row, caller: Caller) -> bool:
+    def _can_wait(self, replica_set: ReplicaSet, spec: CommandSpec, caller: Caller) -> bool:
         """Whether a request would run here now, and could wait without losing its place or its time."""
         lanes = caller.lanes
-        if row.write:
+        if spec.write:
             is_next = replica_set.is_ready and lanes is not None
         else:  # a quorum read cannot be stopped once it has begun
-            is_next = replica_set.serves and (row.more_keys is not None or not caller.read_level)
-        is_next = is_next and not (lanes and lanes.hold_command(replica_set, row))
-        has_deadline = lanes is not None and row.write and lanes.until_ms != inf
+            is_next = replica_set.serves and (spec.more_keys is not None or not caller.read_level)
+        is_next = is_next and not (lanes and lanes.hold_command(replica_set, spec))
+        has_deadline = lanes is not None and spec.write and lanes.until_ms != inf
         is_late = isinstance(caller, Request) and self._is_late(caller)
         return is_next and not (has_deadline or is_late or self.coordinator.load.is_high)
 

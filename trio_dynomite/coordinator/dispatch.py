@@ -15,7 +15,7 @@ from attrs import define, field
 
 from trio_dynomite.cluster.replication.batch import nothing_done
 from trio_dynomite.commands.long_replies import Pieces
-from trio_dynomite.commands.row import Row, Spread
+from trio_dynomite.commands.spec import CommandSpec, Routing
 from trio_dynomite.coordinator.all_keys import keyspace_commands
 from trio_dynomite.coordinator.all_keys.walk import Walker
 from trio_dynomite.coordinator.blocking.blocking import Blocking
@@ -77,8 +77,8 @@ class Dispatcher:
     lent: dict[bytes, int] = field(init=False)
     """Empty unless keys are on loan."""
     backend: Backend = field(init=False)
-    submit: Callable[[Row, list[bytes], Caller], bytes | None] = field(init=False)
-    submit_to: Callable[[ReplicaSet, Row, list[bytes], Caller], bytes | None] = field(init=False)
+    submit: Callable[[CommandSpec, list[bytes], Caller], bytes | None] = field(init=False)
+    submit_to: Callable[[ReplicaSet, CommandSpec, list[bytes], Caller], bytes | None] = field(init=False)
     """Both as in `Router`. They are the backend's; with records in memory, a request saves that call."""
 
     def __attrs_post_init__(self) -> None:
@@ -89,37 +89,37 @@ class Dispatcher:
         """Give all requests to this backend first. Call it before the first turn."""
         self.backend, self.submit, self.submit_to = backend, backend.submit, backend.submit_to
 
-    def dispatch(self, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+    def dispatch(self, spec: CommandSpec, args: list[bytes], caller: Caller) -> bytes | None:
         """Route a command with the right number of arguments. Return the reply, or None if it comes later."""
-        if row.has_one_key:
-            return self.submit_to(self.table.of_key(args[row.first]), row, args, caller)
-        if row.spread is Spread.KEY:
-            if row.blocking is not None:
-                return self.blocking.submit(row, args, caller)
+        if spec.has_one_key:
+            return self.submit_to(self.table.of_key(args[spec.first]), spec, args, caller)
+        if spec.routing is Routing.KEY:
+            if spec.blocking is not None:
+                return self.blocking.submit(spec, args, caller)
             submit = self._submit_without_loans if self.loans is None else self.loans.spanning.submit
-            return submit(row, args, caller, script_of(self.keyspace, row, args))
-        if row.spread is Spread.KEYSPACE:
-            return keyspace_commands.submit(self.walker, row, args, caller)
-        return scatter.submit(self, row, args, caller)
+            return submit(spec, args, caller, script_of(self.keyspace, spec, args))
+        if spec.routing is Routing.KEYSPACE:
+            return keyspace_commands.submit(self.walker, spec, args, caller)
+        return scatter.submit(self, spec, args, caller)
 
     def dispatch_to(
-        self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller
+        self, replica_set: ReplicaSet, spec: CommandSpec, args: list[bytes], caller: Caller
     ) -> bytes | None:
         """Run or forward a command whose keys all belong to `replica_set`, and whose records are here."""
-        if row.write:
-            if row.waits_if is not None and row.waits_if(args):
-                return self.long_restores.submit(replica_set, row, args, caller)
+        if spec.write:
+            if spec.waits_if is not None and spec.waits_if(args):
+                return self.long_restores.submit(replica_set, spec, args, caller)
             if replica_set.is_ready and not ((lanes := caller.lanes) and lanes.hold(replica_set)):
-                if self.lent and self.loans and self.loans.recalls.holds(replica_set, row, args, caller):
+                if self.lent and self.loans and self.loans.recalls.holds(replica_set, spec, args, caller):
                     return None
-                if self.eviction.is_limited and (refusal := self.disk.refusal(row, args)) is not None:
+                if self.eviction.is_limited and (refusal := self.disk.refusal(spec, args)) is not None:
                     return refusal
                 need = replica_set.acks[caller.write_level]
                 if need < 0:
-                    return self._write_rarely(replica_set, row, args, caller, need)
+                    return self._write_rarely(replica_set, spec, args, caller, need)
                 batch = replica_set.batch
                 first = need and len(batch.effects)
-                reply = self.executor.execute(row, args, caller.resp, replica_set, batch)
+                reply = self.executor.execute(spec, args, caller.resp, replica_set, batch)
                 if need:
                     self.unsettled.guard(batch, first)
                 if self.store.written:
@@ -127,54 +127,60 @@ class Dispatcher:
                 if need == 0 or not reply:
                     return reply
                 if not batch.effects:
-                    return self.quorums.confirm(replica_set, row, args, caller, reply)
+                    return self.quorums.confirm(replica_set, spec, args, caller, reply)
                 caller.wait_for(batch, need, reply)
                 return None
         elif replica_set.serves and not ((lanes := caller.lanes) and lanes.hold_read(replica_set)):
-            if self.lent and self.loans and self.loans.recalls.holds(replica_set, row, args, caller):
+            if self.lent and self.loans and self.loans.recalls.holds(replica_set, spec, args, caller):
                 return None
             if not caller.read_level:
                 if self.read_repair is not None:
-                    self.read_repair.sample(replica_set, row, args)
-                read = self.executor.read(row, args, caller.resp, replica_set)
+                    self.read_repair.sample(replica_set, spec, args)
+                read = self.executor.read(spec, args, caller.resp, replica_set)
                 return read if isinstance(read, bytes) else self._finish_later(read, caller)
-            return self._quorum_read(replica_set, row, args, caller)
-        return self.elsewhere(replica_set, row, args, caller)
+            return self._quorum_read(replica_set, spec, args, caller)
+        return self.elsewhere(replica_set, spec, args, caller)
 
     def elsewhere(
-        self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller, *, blocks: bool = False
+        self,
+        replica_set: ReplicaSet,
+        spec: CommandSpec,
+        args: list[bytes],
+        caller: Caller,
+        *,
+        blocks: bool = False,
     ) -> bytes | None:
         """Forward a request, or let it wait. `blocks`: the caller sends nothing more before it has the
         reply."""
         return over_limit(self.load, caller) or self.forwarder.submit(
-            replica_set, row, args, caller, blocks=blocks
+            replica_set, spec, args, caller, blocks=blocks
         )
 
     def _write_rarely(
-        self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller, need: int
+        self, replica_set: ReplicaSet, spec: CommandSpec, args: list[bytes], caller: Caller, need: int
     ) -> bytes | None:
         reason = replica_set.write_shortfall[caller.write_level]
         if need != VERIFIED or reason is not None:
             if replica_set.may_recover and not self.keyspace.may_block:
-                return self.forwarder.until_agreed(replica_set, row, args, caller)
+                return self.forwarder.until_agreed(replica_set, spec, args, caller)
             self.load.counters.refused += 1
             return nothing_done(reason or "the level cannot be reached")
         if (full := over_limit(self.load, caller)) is not None:
             return full
-        return self.quorums.write(replica_set, row, args, caller)
+        return self.quorums.write(replica_set, spec, args, caller)
 
     def _quorum_read(
-        self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller
+        self, replica_set: ReplicaSet, spec: CommandSpec, args: list[bytes], caller: Caller
     ) -> bytes | None:
         reason = replica_set.read_shortfall[caller.read_level]
         if reason is not None:
             # Another node's read goes back undone: other replicas may wait for no former one.
             is_returned = replica_set.is_changing and caller.lanes is None
             if (replica_set.may_recover or is_returned) and not self.keyspace.may_block:
-                return self.forwarder.until_agreed(replica_set, row, args, caller)
+                return self.forwarder.until_agreed(replica_set, spec, args, caller)
             self.load.counters.refused += 1
             return replies.error(f"NOREPLICAS {reason}")
-        return over_limit(self.load, caller) or self.quorums.read(replica_set, row, args, caller)
+        return over_limit(self.load, caller) or self.quorums.read(replica_set, spec, args, caller)
 
     def _finish_later(self, pieces: Pieces, caller: Caller) -> bytes | None:
         if (full := over_limit(self.load, caller)) is not None:
@@ -184,21 +190,23 @@ class Dispatcher:
 
     # Requests that may need keys of several primaries
 
-    def submit_joint(self, row: Row, args: list[bytes], caller: Caller, script: bytes) -> bytes | None:
+    def submit_joint(
+        self, spec: CommandSpec, args: list[bytes], caller: Caller, script: bytes
+    ) -> bytes | None:
         """As in `Router`."""
         if self.loans is None:
-            return self.backend.joint_refusal or self._submit_without_loans(row, args, caller, script)
-        return self.loans.spanning.submit(row, args, caller, script)
+            return self.backend.joint_refusal or self._submit_without_loans(spec, args, caller, script)
+        return self.loans.spanning.submit(spec, args, caller, script)
 
     def _submit_without_loans(
-        self, row: Row, args: list[bytes], caller: Caller, script: bytes
+        self, spec: CommandSpec, args: list[bytes], caller: Caller, script: bytes
     ) -> bytes | None:
-        if row is SPAN:
+        if spec is SPAN:
             return atomic.CROSS_SLOT
-        if primary_reads.compares_first(self, row, args, caller, script):
-            primary_reads.submit(self, row, args, caller, partial(atomic.submit, self, row, args))
+        if primary_reads.compares_first(self, spec, args, caller, script):
+            primary_reads.submit(self, spec, args, caller, partial(atomic.submit, self, spec, args))
             return None
-        return atomic.submit(self, row, args, caller)
+        return atomic.submit(self, spec, args, caller)
 
     def may_span(self, request: Request) -> bool:
         """As in `Router`."""
@@ -207,7 +215,7 @@ class Dispatcher:
     def submit_alone(self, request: Request) -> bytes | None:
         """As in `Router`."""
         if self.loans is None:
-            return self.submit(request.row, request.args, request)
+            return self.submit(request.spec, request.args, request)
         return self.loans.spanning.submit_alone(request)
 
     @property

@@ -23,7 +23,7 @@ from trio_dynomite.wording import cannot_read
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.replication.batch import Batch
-    from trio_dynomite.commands.row import Row
+    from trio_dynomite.commands.spec import CommandSpec
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
     from trio_dynomite.data.effect import Flat
     from trio_dynomite.storage.keyspace import StoreKeyspace
@@ -41,7 +41,7 @@ class Executor:
     """Called with a replica set before the first effect of a batch."""
     counters: Counters = field(factory=Counters)
     log: Callable[..., None] = lambda event, **facts: None
-    on_failed: Callable[[Row, str], None] = lambda row, text: None
+    on_failed: Callable[[CommandSpec, str], None] = lambda spec, text: None
     """Called with every request that failed here, also in a transaction or wrapper, and its error message."""
     keep_time: Callable[[], None] = field(default=lambda: None, init=False)
     """Called after each request, which may have taken long. Within one, the time stands still."""
@@ -69,7 +69,7 @@ class Executor:
 
     def execute(
         self,
-        row: Row,
+        spec: CommandSpec,
         args: list[bytes],
         resp: int,
         replica_set: ReplicaSet | None = None,
@@ -82,7 +82,7 @@ class Executor:
         """
         keyspace = self.keyspace
         keyspace.resp = resp
-        keyspace.looked = NOT_READ if row.write else None
+        keyspace.looked = NOT_READ if spec.write else None
         self.replica_set = replica_set
         if self.found and not self._is_nested:
             self.found = {}
@@ -91,33 +91,33 @@ class Executor:
                 keyspace.effects = None
         elif batch is not None:
             self.collect(replica_set, batch)
-            if not row.has_one_key:
+            if not spec.has_one_key:
                 batch.is_joint = True
-            if self.followed and not self.followed.keys().isdisjoint(row.keys(args)):
-                return self._follow(row, args, resp, replica_set)
+            if self.followed and not self.followed.keys().isdisjoint(spec.keys(args)):
+                return self._follow(spec, args, resp, replica_set)
         try:
-            if row.more_keys is not None and replica_set is not None:
-                self._note_led_to(row, args)
-            if keyspace.wants_events and row.write and not (row.is_module or self._is_inner_script(row)):
-                for key in row.own_keys(args):
+            if spec.more_keys is not None and replica_set is not None:
+                self._note_led_to(spec, args)
+            if keyspace.wants_events and spec.write and not (spec.is_module or self._is_inner_script(spec)):
+                for key in spec.own_keys(args):
                     keyspace.expire_if_due(key, keyspace.now_ms)
-            if keyspace.store.may_forget and row.write and replica_set is not None and not _only_calls(row):
-                keyspace.evict_lost(row.keys(args))
-            return row.handler(keyspace, args)  # type: ignore[misc]
+            if keyspace.store.may_forget and spec.write and replica_set is not None and not _only_calls(spec):
+                keyspace.evict_lost(spec.keys(args))
+            return spec.handler(keyspace, args)  # type: ignore[misc]
         except Exception as error:
-            return self.failed(row, error, args)
+            return self.failed(spec, error, args)
         finally:
             if not (self._is_nested or self.is_in_transaction):
                 self.keep_time()
 
-    def _is_inner_script(self, row: Row) -> bool:
+    def _is_inner_script(self, spec: CommandSpec) -> bool:
         """Whether the request around it has named its keys. In its own arguments, they have no database."""
-        return self._is_nested and "scripting" in row.categories
+        return self._is_nested and "scripting" in spec.categories
 
-    def _note_led_to(self, row: Row, args: list[bytes]) -> None:
+    def _note_led_to(self, spec: CommandSpec, args: list[bytes]) -> None:
         """Note the keys of SORT's patterns, except those that only a storage server has: the command cannot
         have read these, and their digests cannot be computed."""
-        store, keys = self.keyspace.store, row.all_keys(self.keyspace, args)
+        store, keys = self.keyspace.store, spec.all_keys(self.keyspace, args)
         missing = set(store.missing(keys) if store.capabilities.is_remote else ())
         self.note_found([key for key in keys if key not in missing])
 
@@ -132,21 +132,23 @@ class Executor:
         for key in keys:
             self.found[key] = self.found_in_turn[key] = None
 
-    def read(self, row: Row, args: list[bytes], resp: int, replica_set: ReplicaSet) -> bytes | Pieces:
+    def read(
+        self, spec: CommandSpec, args: list[bytes], resp: int, replica_set: ReplicaSet
+    ) -> bytes | Pieces:
         """Run a read now. Return its reply, or the pieces of a long one, which may be encoded later."""
-        self.keyspace.may_slice = row.may_slice
+        self.keyspace.may_slice = spec.may_slice
         try:
-            return self.execute(row, args, resp, replica_set)
+            return self.execute(spec, args, resp, replica_set)
         except LongReply as reply:
             return reply.take()
         finally:
             self.keyspace.may_slice = False
 
-    def _follow(self, row: Row, args: list[bytes], resp: int, replica_set: ReplicaSet) -> bytes:
+    def _follow(self, spec: CommandSpec, args: list[bytes], resp: int, replica_set: ReplicaSet) -> bytes:
         keyspace = self.keyspace
         own: Flat = []
         effects, keyspace.effects = keyspace.effects, own
-        reply = self.execute(row, args, resp, replica_set)
+        reply = self.execute(spec, args, resp, replica_set)
         keyspace.effects = effects
         if effects is not None:
             effects.extend(own)
@@ -163,7 +165,13 @@ class Executor:
                 self.on_dirty(replica_set)
 
     def call(
-        self, row: Row, args: list[bytes], resp: int, user: bytes | None = None, *, is_request: bool = False
+        self,
+        spec: CommandSpec,
+        args: list[bytes],
+        resp: int,
+        user: bytes | None = None,
+        *,
+        is_request: bool = False,
     ) -> bytes:
         """Run a command within the running one, whose replica set and effects it shares. It never blocks.
 
@@ -174,7 +182,7 @@ class Executor:
         if user is not None:
             keyspace.user = user
         try:
-            return self.execute(row, args, resp, self.replica_set)
+            return self.execute(spec, args, resp, self.replica_set)
         finally:
             keyspace.resp, keyspace.user, keyspace.may_block, self._is_nested, self._is_request = outer
 
@@ -187,25 +195,25 @@ class Executor:
         finally:
             self.keyspace.may_block = False
 
-    def failed(self, row: Row, error: Exception, args: list[bytes] | None = None) -> bytes:
+    def failed(self, spec: CommandSpec, error: Exception, args: list[bytes] | None = None) -> bytes:
         """Return the error reply for a refused command, or for an exception in our code.
 
         `args` is None if it has read all its records before it has changed one."""
         if isinstance(error, CommandError):
             if self._is_request:
-                self._count_failure(row, str(error))
+                self._count_failure(spec, str(error))
             return replies.error(str(error))
-        if isinstance(error, UnreadableError) and _may_be_half_done(row, error, args):
+        if isinstance(error, UnreadableError) and _may_be_half_done(spec, error, args):
             self.keyspace.store.abandon_turn(error)
         if self._is_nested or isinstance(error, LongReply):
             raise error  # it ends the whole script or transaction, or is for `read`
-        return self.report_bug(row.name, error)
+        return self.report_bug(spec.name, error)
 
-    def _count_failure(self, row: Row, text: str) -> None:
+    def _count_failure(self, spec: CommandSpec, text: str) -> None:
         if (reach := self.keyspace.reach) is None:
-            self.on_failed(row, text)
+            self.on_failed(spec, text)
         else:  # this run may be undone and repeated
-            reach.errors.append(partial(self.on_failed, row, text))
+            reach.errors.append(partial(self.on_failed, spec, text))
 
     def report_bug(self, command: str, error: Exception) -> bytes:
         """Log an exception in our code or from a damaged disk, and return the error reply."""
@@ -217,13 +225,13 @@ class Executor:
         return _INTERNAL
 
 
-def _only_calls(row: Row) -> bool:
+def _only_calls(spec: CommandSpec) -> bool:
     """Whether a request is a script or an internal one. Its keys may be only read or watched."""
-    return "scripting" in row.categories or row.name.startswith("\0")
+    return "scripting" in spec.categories or spec.name.startswith("\0")
 
 
-def _may_be_half_done(row: Row, error: UnreadableError, args: list[bytes] | None) -> bool:
+def _may_be_half_done(spec: CommandSpec, error: UnreadableError, args: list[bytes] | None) -> bool:
     """Whether a command may have changed something before it met damage. A script is undone."""
-    if not row.write or "scripting" in row.categories:
+    if not spec.write or "scripting" in spec.categories:
         return error.is_body_changed
-    return error.is_in_body or (args is not None and len(row.keys(args)) > 1)
+    return error.is_in_body or (args is not None and len(spec.keys(args)) > 1)

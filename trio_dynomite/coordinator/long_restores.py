@@ -19,7 +19,7 @@ from trio_dynomite.storage.drafts import Steps, decode_in_steps
 
 if TYPE_CHECKING:
     from trio_dynomite.commands.dump.values import Loaded
-    from trio_dynomite.commands.row import Row
+    from trio_dynomite.commands.spec import CommandSpec
     from trio_dynomite.coordinator.forwarding.forward import Forward, Forwarder
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
@@ -35,25 +35,29 @@ class LongRestores:
     forwarder: Forwarder
     _building: deque[tuple[Forward, Steps]] = field(factory=deque, init=False)
 
-    def submit(self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+    def submit(
+        self, replica_set: ReplicaSet, spec: CommandSpec, args: list[bytes], caller: Caller
+    ) -> bytes | None:
         """Route a long RESTORE. Return an error, or None if the reply comes later."""
         forwarder = self.forwarder
         if (full := over_limit(forwarder.load, caller)) is not None:
             return full
         if isinstance(caller, Request) and caller.deadline_s:
-            return self._route(replica_set, row, args, caller)
-        request = Request.of(caller, row, args, caller.stall())
+            return self._route(replica_set, spec, args, caller)
+        request = Request.of(caller, spec, args, caller.stall())
         more_s = len(args[3]) / _BYTES_A_SECOND
         request.deadline_s = forwarder.turn.mono_s + forwarder.deadlines.patience_s + more_s
-        if (refusal := self._route(replica_set, row, args, request)) is not None:
+        if (refusal := self._route(replica_set, spec, args, request)) is not None:
             request.waiter.done(refusal)
         return None
 
-    def _route(self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Request) -> bytes | None:
+    def _route(
+        self, replica_set: ReplicaSet, spec: CommandSpec, args: list[bytes], caller: Request
+    ) -> bytes | None:
         forwarder = self.forwarder
         if not replica_set.is_ready or (caller.lanes and caller.lanes.hold(replica_set)):
-            return forwarder.submit(replica_set, row, args, caller)
-        request = forwarder.hold(replica_set, row, args, caller, goes_first=True)
+            return forwarder.submit(replica_set, spec, args, caller)
+        request = forwarder.hold(replica_set, spec, args, caller, goes_first=True)
         if not self._building:
             forwarder.turn.soon(self._slice)
         self._building.append((request, decode_in_steps(forwarder.router.keyspace, args[3])))
@@ -77,9 +81,9 @@ class LongRestores:
 
 
 def _run(request: Forward, outcomes: list[Loaded | Exception]) -> None:
-    request.row = copy(request.row)
-    request.row.handler = partial(restore, loader=partial(_decoded, outcomes))
-    request.row.waits_if = None
+    request.spec = copy(request.spec)
+    request.spec.handler = partial(restore, loader=partial(_decoded, outcomes))
+    request.spec.waits_if = None
     request.resume()
     if not request.is_waiting:  # its deadline keeps it for long
         request.args = []

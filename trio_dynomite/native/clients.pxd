@@ -53,7 +53,7 @@ cdef class Division:
     cdef list lists  # the replies of each part
     cdef Buffer order  # the part of each reply
     cdef size_t size  # of the replies that this node makes
-    cdef int kinds  # those of the writes that wait (`Row.write_kind`)
+    cdef int kinds  # those of the writes that wait (`CommandSpec.write_kind`)
     cdef bytes failure  # the error of the cluster with which one of them has ended
     cdef int missing  # the number of parts that wait
     cdef int find(self, PyObject* replica_set, int need) noexcept

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.coordinator.replication.gate import WriteGate
 from trio_dynomite.coordinator.routing import replica_sets
 from trio_dynomite.native.packed import PackedList
@@ -35,7 +35,7 @@ class Bundle:
     def each(self) -> list[tuple[Client, int, list[list[bytes]]]]: ...
 
 class Rights:
-    def __init__(self, grants_of: Callable[[Row], Iterable[object]]) -> None: ...
+    def __init__(self, grants_of: Callable[[CommandSpec], Iterable[object]]) -> None: ...
 
 class Client:
     session: Any

@@ -281,14 +281,14 @@ cdef class Rights:
     """The requests for the core that a user may make in one database (`access/grants.py`)."""
 
     def __init__(self, grants_of) -> None:
-        """`grants_of` returns the grants for a row."""
+        """`grants_of` returns the grants for a spec."""
         self.grants_of, self.known = grants_of, []
 
     cdef list _grants(self, Command command):
         while len(self.known) <= command.number:
             self.known.append(None)
         if self.known[command.number] is None:
-            self.known[command.number] = [(tuple(one.prefixes), one.lets_touch) for one in self.grants_of(command.row)]
+            self.known[command.number] = [(tuple(one.prefixes), one.lets_touch) for one in self.grants_of(command.spec)]
         return <list>self.known[command.number]
 
     cdef bint allow(self, Command command, Request* request) except -1:

@@ -32,7 +32,7 @@ from trio_dynomite.native.table cimport EXEC, MULTI, TRANSACTION, Command
 from trio_dynomite.native.tallies cimport Tallies
 
 from trio_dynomite.commands.long_replies import LongReply
-from trio_dynomite.commands.row import MESSAGE, TO_STREAM
+from trio_dynomite.commands.spec import MESSAGE, TO_STREAM
 from trio_dynomite.commands.uses import USES, WALKS
 from trio_dynomite.data.shelf import is_on_disk
 
@@ -839,9 +839,9 @@ cdef inline bint _uses_elements(Core core, Request* request) except -1:
         return False
     if command.form == TRANSACTION:
         return True
-    if command.is_internal or command.row.name in WALKS:  # an internal one may wrap a script
+    if command.is_internal or command.spec.name in WALKS:  # an internal one may wrap a script
         return core.is_wary()
-    return command.row.name in USES
+    return command.spec.name in USES
 
 
 cdef inline bint _may_fetch(Core core, Request* request, int read_level) except -1:
@@ -872,7 +872,7 @@ cdef inline Buffer* _emptied(Buffer* reply) noexcept:
 cdef inline bint _run_short(Runner runner, ReplicaSet replica_set, Request* request, Buffer* out, int resp) except -1:
     """Run a request. Return False for a read with a long reply: Python runs it again, and in slices."""
     cdef Command command = <Command>request.command
-    if command.native != NULL or command.writes or not (command.has_one_key or command.row.may_slice):
+    if command.native != NULL or command.writes or not (command.has_one_key or command.spec.may_slice):
         runner.run(replica_set, request, out, resp)
         return True
     hits, misses = runner.host.hits, runner.host.misses

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from typing import Any
 
-from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.native.clients import ReplicaSet
 from trio_dynomite.native.keyspace import Keyspace
 from trio_dynomite.native.ring import Ring
@@ -16,7 +16,7 @@ class Placer:
         self,
         keyspace: Keyspace,
         commands: Commands,
-        prepare: Callable[[Any, list[bytes]], tuple[str, Row, list[bytes], list[bytes]] | None],
+        prepare: Callable[[Any, list[bytes]], tuple[str, CommandSpec, list[bytes], list[bytes]] | None],
         limits: Limits,
         argument_bytes: int,
     ) -> None: ...

@@ -35,7 +35,7 @@ cdef class Placer:
         self, Keyspace keyspace not None, Commands commands not None, prepare, limits, size_t argument_bytes
     ) -> None:
         """`prepare` takes a session, or None for a peer, and the arguments of an irregular request. It
-        returns the command's name, and the row, arguments and keys that nodes run; or None to leave the
+        returns the command's name, and the spec, arguments and keys that nodes run; or None to leave the
         request to Python."""
         self.keyspace, self.commands, self.prepare, self.argument_bytes = keyspace, commands, prepare, argument_bytes
         self.bulk_max, self.input_max = limits.bulk, limits.unfinished
@@ -139,11 +139,11 @@ cdef class Placer:
         prepared = self.prepare(None if client is None else client.session, arguments_of(request))
         if prepared is None:
             return 0
-        name, row, self.words, self.keys = prepared
+        name, spec, self.words, self.keys = prepared
         if not self.keys or len(self.words) + len(self.keys) > ARGUMENTS_MAX:
             return 0
         self.asked = self.commands.by_name[name]
-        request.command = <PyObject*>self.commands.by_name[row.name]
+        request.command = <PyObject*>self.commands.by_name[spec.name]
         for word in self.words + self.keys:
             request.args[at], request.sizes[at] = word, len(word)
             at += 1

@@ -249,14 +249,14 @@ cdef class Runner:
             else:
                 host.looked = None
             try:
-                reply = command.row.handler(host, args)
+                reply = command.spec.handler(host, args)
             except Exception as error:
-                reply = self.executor.failed(command.row, error)
+                reply = self.executor.failed(command.spec, error)
         else:
             owner = replica_set.owner
             if self.is_in_transaction:
                 self.executor.is_in_transaction = self.has_held_time = True
-            reply = self.executor.execute(command.row, args, resp, owner, owner.batch if command.writes else None)
+            reply = self.executor.execute(command.spec, args, resp, owner, owner.batch if command.writes else None)
             self.has_news |= self.wants_events or command.form == IRREGULAR  # a script may publish
             self._follow_time()
         return add(out, <const char*>reply, len(reply))
@@ -274,7 +274,7 @@ cdef int _run_on_disk(
     except Exception as error:
         out.size, runner.keyspace.effects = before, None
         runner.to_python()
-        reply = runner.executor.failed(command.row, error)
+        reply = runner.executor.failed(command.spec, error)
         return add(out, <const char*>reply, len(reply))
     return runner._call(replica_set, command, request, out, resp)
 

@@ -17,12 +17,12 @@ cdef enum Form:
     TRANSACTION  # a whole one, as nodes send it to each other
 
 cdef class Command:
-    cdef readonly object row
+    cdef readonly object spec
     cdef bytes name
     cdef int number
     cdef Form form
     cdef int least, most  # arguments, including the name
-    cdef int first, last, step  # the places of its keys, as in its row
+    cdef int first, last, step  # the places of its keys, as in its spec
     cdef bint writes
     cdef int announces, write_kind
     cdef bint has_one_key

@@ -1,9 +1,9 @@
 """The classes of `table.pyx` that Python code uses."""
 
-from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.spec import CommandSpec
 
 class Command:
-    def __init__(self, row: Row, *, is_regular: bool, is_internal: bool, is_quick: bool) -> None: ...
+    def __init__(self, spec: CommandSpec, *, is_regular: bool, is_internal: bool, is_quick: bool) -> None: ...
 
 class Commands:
     def __init__(self, commands: list[Command]) -> None: ...

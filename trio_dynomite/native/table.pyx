@@ -1,4 +1,4 @@
-"""The commands that the core takes, by name. They are made from the rows of `commands/table.py`."""
+"""The commands that the core takes, by name. They are made from the specs of `commands/table.py`."""
 
 cimport cython
 from libc.stdint cimport uint8_t
@@ -15,18 +15,18 @@ _MANY = {"SUM": SUM, "GATHER": ARRAY, "SCATTER": ALL}
 
 @cython.final
 cdef class Command:
-    """The fields of a row that the core needs."""
+    """The fields of a spec that the core needs."""
 
-    def __init__(self, row, *, bint is_regular, bint is_internal, bint is_quick) -> None:
-        """`is_regular`: its row says where its keys are, and nodes run it as clients send it."""
-        self.row, self.name = row, row.name.encode()
-        self.form = _FORMS.get(row.name, REGULAR if is_regular else IRREGULAR)
-        self.least, self.most = abs(row.arity), row.fixed_arity or ARGUMENTS_MAX
-        self.first, self.last, self.step = row.first, row.last, row.step
-        self.writes, self.has_one_key = row.write, row.has_one_key
-        self.announces, self.write_kind = row.announces, row.write_kind
-        self.runs_script = "scripting" in row.categories
-        self.many = _MANY.get(row.spread.name, NEVER)
+    def __init__(self, spec, *, bint is_regular, bint is_internal, bint is_quick) -> None:
+        """`is_regular`: its spec says where its keys are, and nodes run it as clients send it."""
+        self.spec, self.name = spec, spec.name.encode()
+        self.form = _FORMS.get(spec.name, REGULAR if is_regular else IRREGULAR)
+        self.least, self.most = abs(spec.arity), spec.fixed_arity or ARGUMENTS_MAX
+        self.first, self.last, self.step = spec.first, spec.last, spec.step
+        self.writes, self.has_one_key = spec.write, spec.has_one_key
+        self.announces, self.write_kind = spec.announces, spec.write_kind
+        self.runs_script = "scripting" in spec.categories
+        self.many = _MANY.get(spec.routing.name, NEVER)
         self.native = native_of(self.name)
         self.is_internal, self.is_quick = is_internal, is_quick or (self.native != NULL and not is_internal)
 
@@ -43,7 +43,7 @@ cdef class Commands:
         self.entries, self.by_name = commands, {}
         for number, command in enumerate(commands):
             command.number = number
-            self.by_name[command.row.name] = command
+            self.by_name[command.spec.name] = command
             if b"|" not in command.name:  # a subcommand is found by its container
                 at = _hash(command.name, len(command.name))
                 while self.places[at]:

@@ -102,7 +102,7 @@ cdef class Tallies:
         cdef Client client
         cdef list found = []
         for client in self.active:
-            found.append((client.session, client.requests, client.last.row.name))
+            found.append((client.session, client.requests, client.last.spec.name))
             client.requests = 0
         self.active = []
         return found
@@ -114,7 +114,7 @@ cdef class Tallies:
         found = {}
         for command in self.used:
             spans = {span - 16: command.spans[span] for span in range(SPANS) if command.spans[span]}
-            found[command.row.name] = (command.calls, command.usec, spans)
+            found[command.spec.name] = (command.calls, command.usec, spans)
             command.calls, command.usec = 0, 0
             memset(command.spans, 0, sizeof(command.spans))
         self.used = []

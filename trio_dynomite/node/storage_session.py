@@ -18,7 +18,7 @@ from pathlib import Path
 import trio
 from attrs import define, field
 
-from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.commands.table import learn
 from trio_dynomite.config import Memcached, Redis, Settings, kinds
 from trio_dynomite.errors import ConfigError, ConfigProblem
@@ -283,11 +283,11 @@ class StorageSession:
     lost: str = ""
     """Why the session has ended."""
     on_lost: Callable[[], None] = lambda: None
-    modules: list[Row] = field(factory=list)
+    modules: list[CommandSpec] = field(factory=list)
     """The commands of the server's modules."""
     _is_begun: trio.Event = field(factory=trio.Event)
 
-    def know(self, modules: list[Row]) -> None:
+    def know(self, modules: list[CommandSpec]) -> None:
         """Note the commands of the server's modules."""
         self.modules = modules
 
@@ -296,7 +296,7 @@ class StorageSession:
         store = self.store
         store.connection, begin = pipe, partial(store.begin, self._begun)
         if isinstance(store, ListedStore):
-            store.module_commands = frozenset([row.name for row in learn(self.modules)])
+            store.module_commands = frozenset([spec.name for spec in learn(self.modules)])
         if isinstance(store, ListedStore) and isinstance(store.room, Room) and self.keys:
             Clearing(store, store.room, begin).begin()
         else:

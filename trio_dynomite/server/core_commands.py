@@ -1,6 +1,6 @@
 """The commands that the native core takes.
 
-A command is **regular** if its row says where its keys are. The core then checks the user's rights and names
+A command is **regular** if its spec says where its keys are. The core then checks the user's rights and names
 the keys itself. For the others, it asks Python (`native.py`).
 """
 
@@ -9,9 +9,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from trio_dynomite.commands.databases import MOVE
-from trio_dynomite.commands.memcached import rows as items
-from trio_dynomite.commands.row import Row, Spread
-from trio_dynomite.commands.table import QUICK, ROWS, SUBCOMMANDS
+from trio_dynomite.commands.memcached import specs as items
+from trio_dynomite.commands.spec import CommandSpec, Routing
+from trio_dynomite.commands.table import QUICK, SPECS, SUBCOMMANDS
 from trio_dynomite.coordinator.requests.internal_commands import AS, IN, TRANSACTION
 
 if TYPE_CHECKING:
@@ -23,27 +23,29 @@ _FORMS = (AS, IN, MOVE, TRANSACTION, items.GET, items.SET, items.MG, items.MS)
 _OF_TRANSACTIONS = (b"multi", b"exec")
 
 
-def is_on_keys(row: Row) -> bool:
+def is_on_keys(spec: CommandSpec) -> bool:
     """Whether this node's function runs a command, on the keys that it names."""
-    is_routed = row.spread not in (Spread.SESSION, Spread.KEYSPACE) and not row.is_module
-    return is_routed and row.handler is not None and (row.first > 0 or row.keys_of is not None)
+    is_routed = spec.routing not in (Routing.SESSION, Routing.KEYSPACE) and not spec.is_module
+    return is_routed and spec.handler is not None and (spec.first > 0 or spec.keys_of is not None)
 
 
-def _is_regular(row: Row) -> bool:
-    has_places = row.first > 0 and not (row.keys_of or row.more_keys or row.blocking)
-    return has_places and "|" not in row.name and row.name not in NAME_DATABASES and row.waits_if is None
+def _is_regular(spec: CommandSpec) -> bool:
+    has_places = spec.first > 0 and not (spec.keys_of or spec.more_keys or spec.blocking)
+    return has_places and "|" not in spec.name and spec.name not in NAME_DATABASES and spec.waits_if is None
 
 
 def core_commands() -> Commands:
     """Make the table of one core."""
     from trio_dynomite.native.table import Command, Commands  # compiled, or not
 
-    children = [row for rows in SUBCOMMANDS.values() for row in rows.values() if is_on_keys(row)]
-    others = {*_OF_TRANSACTIONS, *[row.name.partition("|")[0].encode() for row in children]}
-    rows = [row for name, row in ROWS.items() if is_on_keys(row) or name in others]
+    children = [spec for specs in SUBCOMMANDS.values() for spec in specs.values() if is_on_keys(spec)]
+    others = {*_OF_TRANSACTIONS, *[spec.name.partition("|")[0].encode() for spec in children]}
+    specs = [spec for name, spec in SPECS.items() if is_on_keys(spec) or name in others]
     commands = [
-        Command(row, is_regular=_is_regular(row), is_internal=False, is_quick=row.name.encode() in QUICK)
-        for row in [*rows, *children]
+        Command(spec, is_regular=_is_regular(spec), is_internal=False, is_quick=spec.name.encode() in QUICK)
+        for spec in [*specs, *children]
     ]
-    commands += [Command(row, is_regular=row.has_one_key, is_internal=True, is_quick=False) for row in _FORMS]
+    commands += [
+        Command(spec, is_regular=spec.has_one_key, is_internal=True, is_quick=False) for spec in _FORMS
+    ]
     return Commands(commands)

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Protocol
 
 from attrs import define, field
 
-from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.commands.table import find
 from trio_dynomite.coordinator.routing.levels import shortfall
 from trio_dynomite.model import Level
@@ -36,7 +36,7 @@ _SURE_S = 0.01
 
 
 class _Transaction(Protocol):
-    requests: list[tuple[Row, list[bytes]]]
+    requests: list[tuple[CommandSpec, list[bytes]]]
 
 
 class Session(Protocol):
@@ -65,15 +65,15 @@ class CurrentFunctions:
 
     def holds(self, session: Session, args: list[bytes]) -> bool:
         """Whether a request must wait. If so, its session is woken later."""
-        row = find(args)
-        if row is None or not row.takes(len(args)) or session is self.late:
+        spec = find(args)
+        if spec is None or not spec.takes(len(args)) or session is self.late:
             return False
-        if session.transaction is not None and row.name != "exec":
+        if session.transaction is not None and spec.name != "exec":
             return False  # it is only queued
-        if not self.may_be_outdated(session, row, args):
+        if not self.may_be_outdated(session, spec, args):
             return False
         self._held.add(session)
-        level, now_s = _level_of(session, row, args), self.coordinator.turn.mono_s
+        level, now_s = _level_of(session, spec, args), self.coordinator.turn.mono_s
         self.coordinator.parking.call(partial(self._look, session, level, now_s))
         return True
 
@@ -81,13 +81,13 @@ class CurrentFunctions:
         """Whether a session waits."""
         return session in self._held
 
-    def refusal(self, session: Session, row: Row, args: list[bytes]) -> str | None:
+    def refusal(self, session: Session, spec: CommandSpec, args: list[bytes]) -> str | None:
         """Return the error for a request that has waited in vain."""
-        return _OUTDATED if self.may_be_outdated(session, row, args) else None
+        return _OUTDATED if self.may_be_outdated(session, spec, args) else None
 
-    def may_be_outdated(self, session: Session, row: Row, args: list[bytes]) -> bool:
+    def may_be_outdated(self, session: Session, spec: CommandSpec, args: list[bytes]) -> bool:
         """Whether a request could use an old function. Not if it is refused anyway, for lack of replicas."""
-        level = _level_of(session, row, args)
+        level = _level_of(session, spec, args)
         return bool(level) and not self._is_current(level) and self._replica_set_for(level) is not None
 
     def _look(self, session: Session, level: Level, since_s: float) -> None:
@@ -143,10 +143,10 @@ class CurrentFunctions:
         return self.coordinator.turn.mono_s - heard_s <= self.coordinator.roster.settings.lease_s
 
 
-def _level_of(session: Session, row: Row, args: list[bytes]) -> Level:
+def _level_of(session: Session, spec: CommandSpec, args: list[bytes]) -> Level:
     """Return the level at which a request uses functions; `DC_ONE` also if it uses none."""
-    if row.name == "exec" and session.transaction is not None:
+    if spec.name == "exec" and session.transaction is not None:
         return max([_level_of(session, *one) for one in session.transaction.requests], default=Level.DC_ONE)
-    if row.name not in _USERS:
+    if spec.name not in _USERS:
         return Level.DC_ONE
-    return session.write_level if row.write and row.keys(args) else session.read_level
+    return session.write_level if spec.write and spec.keys(args) else session.read_level

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.commands.table import find
 from trio_dynomite.coordinator.requests.announcements import depends, of_requests
 from trio_dynomite.errors import TooMuchInputError
@@ -29,77 +29,77 @@ _WHILE_SUBSCRIBED = _SUBSCRIBING | {"ping", "quit", "reset"}
 LATE = "LATE the deadline of this connection has passed; nothing was written"
 
 
-def writes(session: Session, row: Row) -> int:
+def writes(session: Session, spec: CommandSpec) -> int:
     """Return the kinds of a command's writes; 0 if it has none. EXEC has those of the queued commands."""
-    if row.name == "exec":
+    if spec.name == "exec":
         return 0 if session.transaction is None else session.transaction.writes
-    return row.write_kind
+    return spec.write_kind
 
 
-def stands_in_the_way(session: Session, row: Row, args: list[bytes], modes: int) -> bytes | None:
+def stands_in_the_way(session: Session, spec: CommandSpec, args: list[bytes], modes: int) -> bytes | None:
     """Return the reply to a command that must not run now; None if it may."""
-    session.last_command = row.name  # also if it is queued or refused: ACL LOG shows it
-    if modes & MULTI and "no_multi" in row.flags:
-        return refuse(session, row, f"ERR Command '{row.name}' not allowed inside a transaction")
+    session.last_command = spec.name  # also if it is queued or refused: ACL LOG shows it
+    if modes & MULTI and "no_multi" in spec.flags:
+        return refuse(session, spec, f"ERR Command '{spec.name}' not allowed inside a transaction")
     # Access control comes first: a client must not queue what it may not run.
-    if modes & GATED and (why := session.server.gate(session, row, args)) is not None:
-        return refuse(session, row, why)
-    if modes & SUBSCRIBED and session.resp == 2 and row.name not in _WHILE_SUBSCRIBED:
+    if modes & GATED and (why := session.server.gate(session, spec, args)) is not None:
+        return refuse(session, spec, why)
+    if modes & SUBSCRIBED and session.resp == 2 and spec.name not in _WHILE_SUBSCRIBED:
         return refuse(
             session,
-            row,
-            f"ERR Can't execute '{row.name}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET"
+            spec,
+            f"ERR Can't execute '{spec.name}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET"
             " are allowed in this context",
         )
-    if modes & MONITORING and row.flags & {"readonly", "write"}:
-        return refuse(session, row, "ERR Replica can't interact with the keyspace")
-    if modes & MULTI and row.name not in AT_ONCE:
-        return _queue(session, row, args)
+    if modes & MONITORING and spec.flags & {"readonly", "write"}:
+        return refuse(session, spec, "ERR Replica can't interact with the keyspace")
+    if modes & MULTI and spec.name not in AT_ONCE:
+        return _queue(session, spec, args)
     if (skipping := session.skipping) is not None:
         queued = session.transaction
-        requests = queued.requests if queued is not None and row.name == "exec" else [(row, args)]
+        requests = queued.requests if queued is not None and spec.name == "exec" else [(spec, args)]
         if depends(of_requests(session.server.coordinator.router, requests), skipping.kinds):
             # Some clients send a script only once.
             for skipped, its_args in requests:
                 if session.server.scripts.is_new(skipped.name, its_args):
                     session.server.scripts.add(its_args)
-            return refuse(session, row, skipping.refusal)
+            return refuse(session, spec, skipping.refusal)
     return None
 
 
-def _queue(session: Session, row: Row, args: list[bytes]) -> bytes:
+def _queue(session: Session, spec: CommandSpec, args: list[bytes]) -> bytes:
     transaction = session.transaction
     assert transaction is not None
     if len(transaction.requests) >= session.server.settings.limits.multibulk:
-        return refuse(session, row, "ERR too many commands in a transaction (limits.multibulk)")
-    transaction.add(row, args)
-    transaction.database = database_after(session, transaction.database, row, args)
+        return refuse(session, spec, "ERR too many commands in a transaction (limits.multibulk)")
+    transaction.add(spec, args)
+    transaction.database = database_after(session, transaction.database, spec, args)
     limit = session.server.limits.unfinished
     if transaction.size > limit:
         discard(session)
         session.is_closing = True
         session.server.statistics.too_much_input += 1
-        return refuse(session, row, f"ERR {TooMuchInputError(limit)}")
+        return refuse(session, spec, f"ERR {TooMuchInputError(limit)}")
     return QUEUED
 
 
 def refuse_malformed(session: Session, args: list[bytes], text: str) -> bytes:
     """Return the error for an unknown command or a wrong number of arguments. Clients that have not logged in
     get another error instead."""
-    row = find(args)
+    spec = find(args)
     if session.modes & GATED:
-        text = must_log_in(session, row, args) or text
-    return refuse(session, row, text)
+        text = must_log_in(session, spec, args) or text
+    return refuse(session, spec, text)
 
 
-def refuse(session: Session, row: Row | None, text: str) -> bytes:
+def refuse(session: Session, spec: CommandSpec | None, text: str) -> bytes:
     """Return the error for a request that is refused before it runs. In a transaction, EXEC will then refuse
     everything."""
-    if row is not None and row.name == "exec":
+    if spec is not None and spec.name == "exec":
         discard(session)
         text = "EXECABORT Transaction discarded because of: " + text.removeprefix("ERR ")
     elif session.transaction is not None:
         session.transaction.is_dirty = True
     end_caching(session)
-    session.server.statistics.tallies.rejected(None if row is None else row.name, text)
+    session.server.statistics.tallies.rejected(None if spec is None else spec.name, text)
     return error(text)

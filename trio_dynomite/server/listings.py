@@ -15,7 +15,7 @@ from attrs import define, field
 
 from trio_dynomite.commands.databases import NumberOf, named
 from trio_dynomite.commands.patterns import compile_glob, pattern_argument
-from trio_dynomite.commands.row import Row, Spread
+from trio_dynomite.commands.spec import CommandSpec, Routing
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.coordinator.all_keys.keyspace_commands import END, place_of, scan_options
 from trio_dynomite.coordinator.all_keys.places import placed
@@ -29,17 +29,17 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.coordinator import Coordinator
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
-Request = tuple[Row, list[bytes]]
-Command = tuple[Row | None, list[bytes] | bytes]
-"""A request as it is sent to nodes, or without a row the reply that is already known."""
+Request = tuple[CommandSpec, list[bytes]]
+Command = tuple[CommandSpec | None, list[bytes] | bytes]
+"""A request as it is sent to nodes, or without a spec the reply that is already known."""
 
 _CORRECTED_MAX = 20
 """Each can cost as much as the whole transaction, in one turn."""
 
 
-def is_on_keys(row: Row) -> bool:
+def is_on_keys(spec: CommandSpec) -> bool:
     """Whether a command can be a part of an atomic unit."""
-    return row.spread not in (Spread.SESSION, Spread.KEYSPACE)
+    return spec.routing not in (Routing.SESSION, Routing.KEYSPACE)
 
 
 @define(eq=False)
@@ -59,11 +59,11 @@ class Listing:
     @property
     def to_run(self) -> Request:
         """The request that runs for it."""
-        row, args = self.request
+        spec, args = self.request
         if self._scans:
             args = [b"SCAN", b"0", b"COUNT", b"%d" % (len(self.names) + 1)]
             return lookup(args), args
-        return row, [*args, *self.names] if row.name == "dbsize" else args
+        return spec, [*args, *self.names] if spec.name == "dbsize" else args
 
     def tries_again(self, reply: bytes) -> bool:
         """Whether it must run once more after this reply."""
@@ -78,13 +78,13 @@ class Listing:
         """Return the reply that it would have had at its place."""
         if is_error(reply) or not self.names:
             return reply
-        row, args = self.request
+        spec, args = self.request
         kinds = {name: kind for name, kind in zip(self.names, self.kinds, strict=True) if kind}
-        if row.name == "dbsize":
+        if spec.name == "dbsize":
             return integer(int(reply[1:]) + len(kinds))
-        if row.name == "keys":
+        if spec.name == "keys":
             return array(self._replaced(elements(reply), [*kinds], pattern_argument(args[1])))
-        if row.name == "randomkey":
+        if spec.name == "randomkey":
             if not (self._scans or reply in NULL):
                 return reply
             found = elements(elements(reply)[1]) if self._scans else []
@@ -145,11 +145,11 @@ def arrange(
     requests: list[Request],
     databases: list[int],
     number_of: NumberOf,
-    share_for: Callable[[Row], Callable[[ReplicaSet], bool] | None],
+    share_for: Callable[[CommandSpec], Callable[[ReplicaSet], bool] | None],
 ) -> Listings | None:
     """Choose an end for each listing. Return None if there is none, or the transaction must be divided."""
-    places = [at for at, (row, _) in enumerate(requests) if row.spread is Spread.KEYSPACE]
-    is_divided = any([row.is_module or (row.write and not is_on_keys(row)) for row, _ in requests])
+    places = [at for at, (spec, _) in enumerate(requests) if spec.routing is Routing.KEYSPACE]
+    is_divided = any([spec.is_module or (spec.write and not is_on_keys(spec)) for spec, _ in requests])
     if is_divided or not (places and coordinator.router.may_borrow):
         return None
     writes = dict(_written(requests, databases, number_of))
@@ -178,5 +178,5 @@ def _written(
     for at, request in enumerate(requests):
         if request[0].write:
             with suppress(CommandError):  # which the command will say, too
-                row, args = named(*request, databases[at], number_of)
-                yield at, row.keys(args)
+                spec, args = named(*request, databases[at], number_of)
+                yield at, spec.keys(args)

@@ -21,11 +21,11 @@ from trio_dynomite.access import gate
 from trio_dynomite.cluster.links.broadcast import Entries, Topic
 from trio_dynomite.commands.databases import named
 from trio_dynomite.commands.numeric import integer_argument
-from trio_dynomite.commands.row import Row
 from trio_dynomite.commands.scripting.calls import NOT_ALLOWED, Calls, ElsewhereError, OutOfReachError
 from trio_dynomite.commands.scripting.host import ScriptHost
 from trio_dynomite.commands.scripting.machine import LUA_LIBRARY
 from trio_dynomite.commands.scripting.shared import Change, is_of_libraries
+from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.coordinator.all_keys.in_scripts import (
     LISTING,
@@ -70,14 +70,14 @@ def host_scripts(server: Server) -> ScriptHost:
         refusal = gate.denial(server.users, user, lookup(args), args, host.calls.database)
         return None if refusal is None else refusal.reply
 
-    def touch(row: Row, args: list[bytes]) -> str | None:
+    def touch(spec: CommandSpec, args: list[bytes]) -> str | None:
         # On the copies of the borrower, a script may use any key.
-        if not server.script_is_on_loans and (refusal := _why_not_here(coordinator, row, args)) is not None:
+        if not server.script_is_on_loans and (refusal := _why_not_here(coordinator, spec, args)) is not None:
             raise (OutOfReachError if coordinator.keyspace.reach is None else ElsewhereError)(refusal)
         # As in Redis, a script that has begun to write may finish.
         if (
             coordinator.eviction.is_full
-            and "denyoom" in row.flags
+            and "denyoom" in spec.flags
             and not (host.allows_oom or host.undo.has_written)
         ):
             _count_no_room(coordinator)
@@ -131,11 +131,11 @@ def _keep_libraries(server: Server) -> None:
         server.coordinator.store.metadata.keep_libraries(libraries)
 
 
-def _why_not_here(coordinator: Coordinator, row: Row, args: list[bytes]) -> str | None:
+def _why_not_here(coordinator: Coordinator, spec: CommandSpec, args: list[bytes]) -> str | None:
     """Return why a script on this node's own copy must stop at a command."""
-    if row.name not in LISTING:
-        return may_touch(coordinator.router, row, args)
-    key = tagged_key(coordinator.table.ring.partitioner, row, args)
+    if spec.name not in LISTING:
+        return may_touch(coordinator.router, spec, args)
+    key = tagged_key(coordinator.table.ring.partitioner, spec, args)
     if (
         key is not None
         and (refusal := may_touch(coordinator.router, PROBE, [PROBE.name.encode(), key])) is not None
@@ -172,31 +172,31 @@ def why_outdated(session: Session) -> str | None:
     return f"NOREPLICAS {reasons[0]}" if all(reasons) else None
 
 
-def why_not_call(session: Session, row: Row, args: list[bytes]) -> str | None:
+def why_not_call(session: Session, spec: CommandSpec, args: list[bytes]) -> str | None:
     """Return `why_outdated` for an FCALL without keys. With keys, their replica set checks the level."""
-    return why_outdated(session) if row.name in _CALLS and not row.keys(args) else None
+    return why_outdated(session) if spec.name in _CALLS and not spec.keys(args) else None
 
 
 def for_nodes(
-    session: Session, row: Row, args: list[bytes], database: int, *, shares: bool = True
-) -> tuple[Row, list[bytes]]:
+    session: Session, spec: CommandSpec, args: list[bytes], database: int, *, shares: bool = True
+) -> tuple[CommandSpec, list[bytes]]:
     """Return a request as other nodes can run it: with names instead of keys, and for a script with its user
     and database. Raises CommandError.
 
     `shares`: all nodes get a new script from here, so that it arrives before an EVALSHA behind its EVAL."""
-    if row.name not in RUNS_SCRIPTS:
-        return named(row, args, database, session.server.databases.number_of)
-    if (refusal := why_not_call(session, row, args)) is not None:
+    if spec.name not in RUNS_SCRIPTS:
+        return named(spec, args, database, session.server.databases.number_of)
+    if (refusal := why_not_call(session, spec, args)) is not None:
         raise CommandError(refusal)
-    if shares and session.server.scripts.is_new(row.name, args):
+    if shares and session.server.scripts.is_new(spec.name, args):
         session.server.scripts.add(args)
     if database:
-        row, args = IN, [IN.name.encode(), b"%d" % database, *args]
+        spec, args = IN, [IN.name.encode(), b"%d" % database, *args]
     if not session.user.is_all:
         if not session.user.name:
             raise CommandError(_NAMELESS)
-        row, args = AS, [AS.name.encode(), session.user.name, *args]
-    return row, args
+        spec, args = AS, [AS.name.encode(), session.user.name, *args]
+    return spec, args
 
 
 def _packed(entries: Any) -> Entries:
@@ -211,10 +211,10 @@ def _merge(server: Server, received: Entries) -> int:
     return max([stamp for stamp, _ in entries.values()], default=0)
 
 
-def _about_the_node(server: Server, row: Row, args: list[bytes], resp: int) -> bytes:
+def _about_the_node(server: Server, spec: CommandSpec, args: list[bytes], resp: int) -> bytes:
     """Answer the commands without keys that scripts may run."""
     pubsub = server.pubsub
-    match row.name:
+    match spec.name:
         case "time":
             return time_reply(server.scripts.script_time_us())
         case "ping":
@@ -225,10 +225,10 @@ def _about_the_node(server: Server, row: Row, args: list[bytes], resp: int) -> b
             return server.info_for_script(server, args, resp)
         case name if name in LISTING and server.script_is_on_loans:
             copies, database = server.scripts.keyspace, server.scripts.calls.database
-            return list_borrowed(server.coordinator.walker.surveyor, copies, row, args, database, resp)
+            return list_borrowed(server.coordinator.walker.surveyor, copies, spec, args, database, resp)
         case name if name in LISTING:
             return list_keys(
-                server.coordinator.walker.surveyor, row, args, server.scripts.calls.database, resp
+                server.coordinator.walker.surveyor, spec, args, server.scripts.calls.database, resp
             )
         case "select":
             server.scripts.calls.database = server.databases.number_of(args[1])

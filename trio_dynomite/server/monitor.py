@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
-from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.server.modes import MONITORED, MONITORING
 from trio_dynomite.server.redaction import redacted
 
@@ -52,17 +52,17 @@ class Monitors:
         if not self.sessions:
             self.server.modes &= ~MONITORED
 
-    def show(self, session: Session, row: Row, args: list[bytes], database: int) -> None:
+    def show(self, session: Session, spec: CommandSpec, args: list[bytes], database: int) -> None:
         """`session` runs a command. Those of administrators are not shown."""
-        self._show(session.address, row, args, database)
+        self._show(session.address, spec, args, database)
 
-    def show_script(self, row: Row, args: list[bytes], database: int) -> None:
+    def show_script(self, spec: CommandSpec, args: list[bytes], database: int) -> None:
         """Show a command of a script."""
-        self._show("lua", row, args, database)
+        self._show("lua", spec, args, database)
 
-    def _show(self, who: str, row: Row, args: list[bytes], database: int) -> None:
-        if "admin" not in row.flags:
-            self.show_line(who, redacted(row.name, args), database)
+    def _show(self, who: str, spec: CommandSpec, args: list[bytes], database: int) -> None:
+        if "admin" not in spec.flags:
+            self.show_line(who, redacted(spec.name, args), database)
 
     def show_line(self, who: str, args: list[bytes], database: int = 0) -> None:
         """Show a command of `who`."""

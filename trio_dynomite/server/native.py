@@ -25,8 +25,8 @@ from attrs import define, field
 
 from trio_dynomite.access import gate
 from trio_dynomite.access.grants import grants
-from trio_dynomite.commands.memcached.rows import NAMES, shown_as
-from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.memcached.specs import NAMES, shown_as
+from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.commands.table import find, lookup
 from trio_dynomite.coordinator.forwarding.bundles import Bundles
 from trio_dynomite.coordinator.multi_key.scatter import failure_of
@@ -299,53 +299,53 @@ class NativeServer:
 
 def _prepare(
     server: Server, session: Session | None, args: list[bytes]
-) -> tuple[str, Row, list[bytes], list[bytes]] | None:
-    """Return the name of an irregular command, and the row, arguments and keys with which nodes run it.
+) -> tuple[str, CommandSpec, list[bytes], list[bytes]] | None:
+    """Return the name of an irregular command, and the spec, arguments and keys with which nodes run it.
 
     Return None if it needs more than one run on one replica set, or may be refused. `session` is None for a
     request of another node. Nothing is changed or counted, since the request may never run."""
     try:
-        asked = row = INTERNAL.get(args[0]) or lookup(args)
-        if not is_on_keys(row) or (row.blocking is not None and row.blocking(args) >= 0):
+        asked = spec = INTERNAL.get(args[0]) or lookup(args)
+        if not is_on_keys(spec) or (spec.blocking is not None and spec.blocking(args) >= 0):
             return None
-        if row.waits_if is not None and row.waits_if(args):
+        if spec.waits_if is not None and spec.waits_if(args):
             return None
-        if row.more_keys is not None:
+        if spec.more_keys is not None:
             return None  # the core fetches, recalls and compares only the keys that a request names
-        if server.coordinator.router.backend.may_hold_for_more(row, args):
+        if server.coordinator.router.backend.may_hold_for_more(spec, args):
             return None
-        may_compare = not row.write and (session is None or session.read_level)
-        if may_compare and (row is TRY_READING or script_of(server.coordinator.keyspace, row, args)):
+        may_compare = not spec.write and (session is None or session.read_level)
+        if may_compare and (spec is TRY_READING or script_of(server.coordinator.keyspace, spec, args)):
             return None  # likewise
         if session is not None:
-            if server.modes & MONITORED and row.name in RUNS_SCRIPTS:
+            if server.modes & MONITORED and spec.name in RUNS_SCRIPTS:
                 return None  # it must be shown before its commands are
             loans = server.coordinator.router.loans
-            if loans and script_of(server.coordinator.keyspace, row, args) and loans.spanning.may_stray():
+            if loans and script_of(server.coordinator.keyspace, spec, args) and loans.spanning.may_stray():
                 return None  # it may have to go on to the borrower
-            if server.scripts.is_new(row.name, args):
+            if server.scripts.is_new(spec.name, args):
                 return None  # all nodes get it when it is submitted
-            if why_not_call(session, row, args) or server.functions.may_be_outdated(session, row, args):
+            if why_not_call(session, spec, args) or server.functions.may_be_outdated(session, spec, args):
                 return None
             is_free = session.user.is_all
-            if not is_free and gate.denial(server.users, session.user, row, args, session.database):
+            if not is_free and gate.denial(server.users, session.user, spec, args, session.database):
                 return None
-            if not is_free or session.database or row.name in NAME_DATABASES or max(args) >= MARK:
-                row, args = for_nodes(session, row, args, session.database)
-                if compares_first(server.coordinator.router, row, args, session):
+            if not is_free or session.database or spec.name in NAME_DATABASES or max(args) >= MARK:
+                spec, args = for_nodes(session, spec, args, session.database)
+                if compares_first(server.coordinator.router, spec, args, session):
                     return None
     except CommandError:
         return None
-    return asked.name, row, args, row.keys(args)
+    return asked.name, spec, args, spec.keys(args)
 
 
 def _log_slow(server: Server, session: Session, slow: bytes | list[bytes], seconds: float) -> None:
     """Log a slow request, or the requests of a transaction with an equal share each."""
     requests = session.requests_in(slow) if isinstance(slow, bytes) else [slow]
     for args in requests:
-        row = find(args)
-        name = shown_as(args[0].decode()) if row is None else row.name
-        shown = [name.encode(), *args[1:]] if row is None else args
+        spec = find(args)
+        name = shown_as(args[0].decode()) if spec is None else spec.name
+        shown = [name.encode(), *args[1:]] if spec is None else args
         server.statistics.tallies.on_slow(session, name, shown, seconds / len(requests))
 
 

@@ -18,7 +18,7 @@ from trio_dynomite.protocol.replies import is_failure
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.replication.batch import Batch
-    from trio_dynomite.commands.row import Row
+    from trio_dynomite.commands.spec import CommandSpec
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
     from trio_dynomite.native.clients import Client
     from trio_dynomite.protocol.pipe import Pipe
@@ -147,7 +147,7 @@ class Outbox:
                 late.append((now_s - place.asked_s, len(place.promised) or place.requests))
             elif place.messages:
                 out += place.messages
-            if place.failure or place.rows:
+            if place.failure or place.specs:
                 failure = place.failure_of_write() or failure
         if failure:
             self._skip_behind(failure)
@@ -225,8 +225,8 @@ class Place:
     """Receives the reply instead of the client."""
     writes: bool = False
     """Whether it belongs to writes."""
-    rows: Sequence[Row] = ()
-    """The rows of its requests, if each has a result of its own."""
+    specs: Sequence[CommandSpec] = ()
+    """The specs of its requests, if each has a result of its own."""
     failure: bytes = b""
     """Its reply, if that begins with an error of the cluster. It is also set if the reply is dropped."""
     messages: dict[bytes, None] | None = None
@@ -243,12 +243,12 @@ class Place:
 
     def failure_of_write(self) -> bytes:
         """Return the error of the cluster with which one of its writes has ended, if any."""
-        if not self.rows:
+        if not self.specs:
             return self.failure if self.writes else b""
         if not self.reply or not (self.failure or b"\n-" in self.reply):
             return b""
-        results = zip(self.rows, elements(b"*\r\n" + self.reply), strict=True)
-        return next((reply for row, reply in results if row.write and is_failure(reply)), b"")
+        results = zip(self.specs, elements(b"*\r\n" + self.reply), strict=True)
+        return next((reply for spec, reply in results if spec.write and is_failure(reply)), b"")
 
     def done(self, reply: bytes) -> None:
         """Set the reply. For several writes it is the first one's, or an error that applies to all."""
@@ -264,7 +264,7 @@ class Place:
             if failure:
                 self.failure = failure
                 self.session.unanswered.replica_set = None  # now pushes on that replica set must wait, too
-            if self.failure or (self.rows and b"\n-" in reply):
+            if self.failure or (self.specs and b"\n-" in reply):
                 for result in elements(b"*\r\n" + reply):
                     self.session.server.statistics.tallies.answered(result)
             self.session.touch()

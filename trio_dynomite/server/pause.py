@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
-from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.server.modes import PAUSED
 
 if TYPE_CHECKING:
@@ -58,21 +58,21 @@ class Pause:
         if self.is_on and self.server.coordinator.turn.mono_s >= self.until_s:
             self.end()
 
-    def holds(self, session: Session, row: Row, args: list[bytes]) -> bool:
+    def holds(self, session: Session, spec: CommandSpec, args: list[bytes]) -> bool:
         """Whether `session` must wait before it runs a command."""
-        if not self.is_on or not (self.is_for_all or self._session_may_write(session, row, args)):
+        if not self.is_on or not (self.is_for_all or self._session_may_write(session, spec, args)):
             return False
         self.held[session] = None
         return True
 
-    def _session_may_write(self, session: Session, row: Row, args: list[bytes]) -> bool:
-        if row.name == "exec" and session.transaction is not None:
+    def _session_may_write(self, session: Session, spec: CommandSpec, args: list[bytes]) -> bool:
+        if spec.name == "exec" and session.transaction is not None:
             return any(self._may_write(*request) for request in session.transaction.requests)
-        return self._may_write(row, args)
+        return self._may_write(spec, args)
 
-    def _may_write(self, row: Row, args: list[bytes]) -> bool:
+    def _may_write(self, spec: CommandSpec, args: list[bytes]) -> bool:
         scripts = self.server.scripts
-        match row.name:
+        match spec.name:
             case "eval":
                 return not _writes_nothing(args[1])
             case "evalsha":
@@ -80,7 +80,7 @@ class Pause:
             case "fcall":
                 function = scripts.libraries.function(args[1])
                 return function is None or "no-writes" not in function.flags
-        return row.write or row.name in _MAY_WRITE
+        return spec.write or spec.name in _MAY_WRITE
 
 
 def _writes_nothing(source: bytes) -> bool:

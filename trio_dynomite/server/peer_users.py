@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from trio_dynomite.access.users import Users
     from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.cluster.roster import Roster
-    from trio_dynomite.commands.row import Row
+    from trio_dynomite.commands.spec import CommandSpec
 
 COMMANDS = frozenset([b"acl", b"config", b"exec"])
 """The first words of the requests that may change users."""
@@ -60,15 +60,15 @@ class PeerUsers:
 
     def holds(self, session: Session, args: list[bytes]) -> bool:
         """Whether a request must wait for the peers. If so, its session is woken later."""
-        if (row := find(args)) is None or not row.takes(len(args)):
+        if (spec := find(args)) is None or not spec.takes(len(args)):
             return False
-        requests = [(row, args)]
+        requests = [(spec, args)]
         if session.transaction is not None:
-            requests = session.transaction.requests if row.name == "exec" else []
+            requests = session.transaction.requests if spec.name == "exec" else []
         if not any([_needs_peers(self.users(), *request) for request in requests]):
             return False
         users, user = self.users(), session.user
-        if gate.must_log_in(users, user, row) or gate.denial(users, user, row, args, session.database):
+        if gate.must_log_in(users, user, spec) or gate.denial(users, user, spec, args, session.database):
             return False
         if not self._unanswered:
             self._ask_unless_fresh()
@@ -126,11 +126,11 @@ class PeerUsers:
         )
 
 
-def _needs_peers(users: Users, row: Row, args: list[bytes]) -> bool:
-    if row.name == "acl|deluser":
+def _needs_peers(users: Users, spec: CommandSpec, args: list[bytes]) -> bool:
+    if spec.name == "acl|deluser":
         return not all(map(users.find, args[2:]))
-    if row.name == "acl|setuser":
+    if spec.name == "acl|setuser":
         return b"reset" not in map(bytes.lower, args[3:4])
-    if row.name == "config|set":
+    if spec.name == "config|set":
         return b"requirepass" in map(bytes.lower, args[2::2])
-    return row.name == "config|rewrite"
+    return spec.name == "config|rewrite"

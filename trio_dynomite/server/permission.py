@@ -15,7 +15,7 @@ from trio_dynomite.access.passwords import HASH_MARK
 from trio_dynomite.access.user import User
 from trio_dynomite.access.words import DEFAULT
 from trio_dynomite.cluster.links.broadcast import Entries, Topic
-from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.errors import ProtocolError
 from trio_dynomite.protocol.replies import error
 from trio_dynomite.server.answers.client.line import client_line
@@ -35,7 +35,7 @@ IN_MULTI = "multi"
 """The origins of a command in ACL LOG."""
 
 
-def must_log_in(session: Session, row: Row | None, args: list[bytes]) -> str | None:
+def must_log_in(session: Session, spec: CommandSpec | None, args: list[bytes]) -> str | None:
     """Return the error for a client that has not logged in. Call it before any other check. A request that is
     too long ends the session."""
     if not is_stranger(session):
@@ -44,7 +44,7 @@ def must_log_in(session: Session, row: Row | None, args: list[bytes]) -> str | N
     if why is not None:
         session.is_closing = True
         return f"ERR Protocol error: {why}"
-    return NOT_AUTHENTICATED if gate.must_log_in(session.server.users, session.user, row) else None
+    return NOT_AUTHENTICATED if gate.must_log_in(session.server.users, session.user, spec) else None
 
 
 def is_stranger(session: Session) -> bool:
@@ -64,13 +64,13 @@ def leaves_too_much_unread(session: Session) -> bool:
     return is_stranger(session) and session.pipe.unsent > STRANGERS_OUTPUT
 
 
-def refusal(session: Session, row: Row, args: list[bytes]) -> str | None:
+def refusal(session: Session, spec: CommandSpec, args: list[bytes]) -> str | None:
     """Why a session may not run, or queue, a command from its client; or None. It is noted in the log."""
     users = session.server.users
-    if (why := must_log_in(session, row, args)) is not None:
+    if (why := must_log_in(session, spec, args)) is not None:
         return why
     database = (session.transaction or session).database
-    denial = gate.denial(users, session.user, row, args, database)
+    denial = gate.denial(users, session.user, spec, args, database)
     if denial is None or (denial.reason is Reason.PATTERN and session.modes & MULTI):
         return None
     note(session, denial, IN_MULTI if session.modes & MULTI else TOPLEVEL)

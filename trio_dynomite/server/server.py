@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING
 from attrs import define, field
 
 from trio_dynomite.access.users import Users
-from trio_dynomite.commands.memcached.rows import shown_as
-from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.memcached.specs import shown_as
 from trio_dynomite.commands.scripting.host import ScriptHost
+from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.config import Settings
 from trio_dynomite.coordinator.coordinator import Coordinator
 from trio_dynomite.errors import ProtocolError
@@ -60,7 +60,7 @@ _REST_S = 9.0
 """Seconds until the next time: timing costs, and pipelines are also slow when the machine is busy."""
 _FOREIGN_LOG_S = 60.0
 
-Gate = Callable[[Session, Row, list[bytes]], str | None]
+Gate = Callable[[Session, CommandSpec, list[bytes]], str | None]
 """Of a session in mode GATED: why it may not run this, or None when it may."""
 
 
@@ -171,7 +171,7 @@ class Server:
         self.keepalive_s = ceil(self.settings.timeouts.keepalive)
         self.monitors = Monitors(self)
         tallies = self.statistics.tallies
-        self.coordinator.executor.on_failed = lambda row, text: tallies.failed(shown_as(row.name), text)
+        self.coordinator.executor.on_failed = lambda spec, text: tallies.failed(shown_as(spec.name), text)
         self.coordinator.acknowledgements.on_primary_failed = self._doubt_writes
         self.set_slow()
 
@@ -321,12 +321,12 @@ class Server:
         """Whether the running script works on the borrower's copies, and not on this node's own."""
         return self.scripts.keyspace is not self.coordinator.keyspace
 
-    def script_runs(self, row: Row, args: list[bytes]) -> None:
+    def script_runs(self, spec: CommandSpec, args: list[bytes]) -> None:
         """A script runs a command on this node: it is counted, seen, and what it reads is tracked."""
-        self.statistics.tallies.of(row.name).calls += 1
-        self.tracking.script_runs(row, args)
+        self.statistics.tallies.of(spec.name).calls += 1
+        self.tracking.script_runs(spec, args)
         if self.modes & MONITORED:
-            self.monitors.show_script(row, args, self.scripts.calls.database)
+            self.monitors.show_script(spec, args, self.scripts.calls.database)
 
     def check_output(self, session: Outbox, unread: int) -> None:
         """Disconnect `session` when it leaves too many bytes unread of what it is sent."""

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
-from trio_dynomite.commands.row import Gather, Row, Spread
+from trio_dynomite.commands.spec import CommandSpec, Gather, Routing
 from trio_dynomite.commands.table import QUICK, find, lookup
 from trio_dynomite.coordinator.forwarding.parts import keys_here
 from trio_dynomite.coordinator.forwarding.pipeline import divide
@@ -78,7 +78,7 @@ class Session(Paced):
     """CLIENT REPLY OFF."""
     skip_replies: int = 0
     """CLIENT REPLY SKIP: this many replies are not sent."""
-    last_blocking: tuple[Row, list[bytes]] | None = None
+    last_blocking: tuple[CommandSpec, list[bytes]] | None = None
     """Its last request that has blocked, as the client sent it."""
     unconfirmed: Unconfirmed = field(factory=Unconfirmed)
     subscriptions: Subscriptions = NONE
@@ -105,12 +105,12 @@ class Session(Paced):
         """From now on its commands run in `database`."""
         self.database, self._first_renamed = database, b"" if database else MARK
 
-    def with_name(self, row: Row, args: list[bytes]) -> list[bytes]:
+    def with_name(self, spec: CommandSpec, args: list[bytes]) -> list[bytes]:
         """A request with one key in its place, with its name there (`data/databases.py`)."""
-        if args[row.first] < self._first_renamed:
+        if args[spec.first] < self._first_renamed:
             return args
         args = [*args]
-        args[row.first] = name_of(self.database, args[row.first])
+        args[spec.first] = name_of(self.database, args[spec.first])
         return args
 
     def enter(self, user: User) -> None:
@@ -229,11 +229,11 @@ class Session(Paced):
         self._run_or_wait(commands, size)
 
     def _needs_of(self, commands: list[list[bytes]]) -> tuple[list[bytes], Uses, bool]:
-        coordinator, rows = self.server.coordinator, filter(None, map(find, commands))
+        coordinator, specs = self.server.coordinator, filter(None, map(find, commands))
         if self.user is self.server.users.stranger:
             return [], (), False
         names = [name for args in commands for name in keys_here(coordinator.router, args, self.database)]
-        writes = coordinator.store.is_congested and any([guards.writes(self, row) for row in rows])
+        writes = coordinator.store.is_congested and any([guards.writes(self, spec) for spec in specs])
         return names, uses_of(commands, self.database), writes
 
     def _run(self, commands: list[list[bytes]]) -> None:
@@ -249,31 +249,31 @@ class Session(Paced):
         out: list[bytes] = []
         server, queue, joints = self.server, self._queue, self.lanes.joints
         coordinator, timed_s, started = server.coordinator, server.statistics.tallies.timed_s, perf_counter()
-        row_of, locate, submit_to = QUICK.get, coordinator.table.locate, coordinator.router.submit_to
+        spec_of, locate, submit_to = QUICK.get, coordinator.table.locate, coordinator.router.submit_to
         is_special, first_renamed = self.modes or server.modes or self._is_late, self._first_renamed
         counts: dict[str, int] = {}
-        last: Row | None = None
+        last: CommandSpec | None = None
         since = size_out = number = 0
         rest: list[list[bytes]] = []
         for number, args in enumerate(commands):
-            row = row_of(args[0])
+            spec = spec_of(args[0])
             if (
-                row is not None
-                and ((size := len(args)) == row.fixed_arity or size >= row.least_arity)
-                and not (is_special or (row.write and self.pending_reads))
-                and not (queue and (joints or (row.announces and self.unanswered.kinds & ~row.announces)))
+                spec is not None
+                and ((size := len(args)) == spec.fixed_arity or size >= spec.least_arity)
+                and not (is_special or (spec.write and self.pending_reads))
+                and not (queue and (joints or (spec.announces and self.unanswered.kinds & ~spec.announces)))
             ):
-                if args[row.first] >= first_renamed:
-                    args = self.with_name(row, args)
-                replica_set = locate(args[row.first])
-                if goes_together and row.write and replica_set.is_away:
+                if args[spec.first] >= first_renamed:
+                    args = self.with_name(spec, args)
+                replica_set = locate(args[spec.first])
+                if goes_together and spec.write and replica_set.is_away:
                     rest = commands[number:]
                     break
-                if row is not last:
+                if spec is not last:
                     if last is not None:
                         counts[last.name] = counts.get(last.name, 0) + number - since
-                    last, since = row, number
-                reply = submit_to(replica_set, row, args, self)
+                    last, since = spec, number
+                reply = submit_to(replica_set, spec, args, self)
             else:
                 if last is not None:
                     counts[last.name] = counts.get(last.name, 0) + number - since
@@ -306,7 +306,7 @@ class Session(Paced):
         self._send_replies(out)
         return rest
 
-    def _note_long_reply(self, reply: bytes, quick: Row | None) -> None:
+    def _note_long_reply(self, reply: bytes, quick: CommandSpec | None) -> None:
         """Look for an error of the cluster in an immediate reply. `quick`: its command, if that is quick."""
         self.server.statistics.tallies.answered(reply)
         if quick is not None and quick.write:
@@ -323,7 +323,7 @@ class Session(Paced):
     def _count_run(
         self,
         counts: dict[str, int],
-        last: Row | None,
+        last: CommandSpec | None,
         of_last: int,
         started: float,
         timed_s: float,
@@ -346,16 +346,16 @@ class Session(Paced):
     def _run_together(self, commands: list[list[bytes]]) -> int:
         """Run or send the first few commands in groups; how many."""
         started = perf_counter()
-        rows = divide(self.server.coordinator.forwarder, self, commands)
-        if rows:
-            self.last_command = rows[-1].name
-            counts = Counter([row.name for row in rows])
-            self._queue[-1].requests, self._queue[-1].rows = len(rows), rows
+        specs = divide(self.server.coordinator.forwarder, self, commands)
+        if specs:
+            self.last_command = specs[-1].name
+            counts = Counter([spec.name for spec in specs])
+            self._queue[-1].requests, self._queue[-1].specs = len(specs), specs
             self.server.statistics.tallies.ran_together(counts, perf_counter() - started)
-        if rows and (len(self._queue) > QUEUE_MAX or self.server.coordinator.load.is_high):
-            self._put_off(commands[len(rows) :])
+        if specs and (len(self._queue) > QUEUE_MAX or self.server.coordinator.load.is_high):
+            self._put_off(commands[len(specs) :])
             return len(commands)
-        return len(rows)
+        return len(specs)
 
     def run(self, args: list[bytes]) -> bytes | None:
         """Run any command; its reply, or None when a place in the queue was taken for it."""
@@ -363,29 +363,29 @@ class Session(Paced):
             self._count_skipping(self.skipping)
         modes = self.modes | self.server.modes
         try:
-            row = lookup(args)
+            spec = lookup(args)
         except CommandError as error:
             return self._unless_muted(guards.refuse_malformed(self, args, str(error)))
-        kinds = guards.writes(self, row) if row.write or row.name == "exec" else 0
+        kinds = guards.writes(self, spec) if spec.write or spec.name == "exec" else 0
         if kinds and self._is_late:
             self.write_failed(kinds, replies.error(guards.LATE))
-            return self._unless_muted(guards.refuse(self, row, guards.LATE))
+            return self._unless_muted(guards.refuse(self, spec, guards.LATE))
         if not modes:
-            reply = self.execute(row, args)
+            reply = self.execute(spec, args)
             if kinds:
                 self._follow_write(kinds, reply)
             # It may have been CLIENT REPLY.
             return self._unless_muted(reply) if self.modes & QUIET else reply
         pushed = self._pushed = []
-        reply = guards.stands_in_the_way(self, row, args, modes)
+        reply = guards.stands_in_the_way(self, spec, args, modes)
         if reply is None:
-            is_late = row.name == "exec" and self.transaction is not None and not self.transaction.is_dirty
+            is_late = spec.name == "exec" and self.transaction is not None and not self.transaction.is_dirty
             if modes & MONITORED and not is_late:  # EXEC is shown after what it runs
-                self.server.monitors.show(self, row, args, databases_of(self, [(row, args)])[0])
-            reply = self._execute_tracked(row, args) if modes & TRACKING else self.execute(row, args)
+                self.server.monitors.show(self, spec, args, databases_of(self, [(spec, args)])[0])
+            reply = self._execute_tracked(spec, args) if modes & TRACKING else self.execute(spec, args)
             if kinds:
                 self._follow_write(kinds, reply)
-        if self.modes & QUIET and row.name not in guards.ALWAYS_HEARD:
+        if self.modes & QUIET and spec.name not in guards.ALWAYS_HEARD:
             reply = self._unless_muted(reply)
         self._pushed = None
         return self._with_messages(reply, pushed) if pushed else reply
@@ -397,65 +397,67 @@ class Session(Paced):
         elif is_failure(reply):
             self.write_failed(kinds, reply)
 
-    def execute(self, row: Row, args: list[bytes]) -> bytes | None:
+    def execute(self, spec: CommandSpec, args: list[bytes]) -> bytes | None:
         """Run a command that nothing stands in the way of; count and time it."""
-        self.last_command = row.name
-        if self is self.server.functions.late and (refusal := self.server.functions.refusal(self, row, args)):
-            return guards.refuse(self, row, refusal)
+        self.last_command = spec.name
+        if self is self.server.functions.late and (
+            refusal := self.server.functions.refusal(self, spec, args)
+        ):
+            return guards.refuse(self, spec, refusal)
         started = perf_counter()
-        if row.spread is Spread.SESSION:
-            reply = self._answer(row, args)
+        if spec.routing is Routing.SESSION:
+            reply = self._answer(spec, args)
         else:
             was_apart = self._is_apart
-            if row.spread is Spread.KEYSPACE:
-                self.share = self.share_for(row)
+            if spec.routing is Routing.KEYSPACE:
+                self.share = self.share_for(spec)
             self._is_apart = was_apart or bool(self.modes & QUIET)
-            if self.database or row.name in _CHANGED or max(args) >= MARK:
-                reply = self._submit_changed(row, args)
+            if self.database or spec.name in _CHANGED or max(args) >= MARK:
+                reply = self._submit_changed(spec, args)
             else:
-                reply = self.server.coordinator.router.submit(row, args, self)
+                reply = self.server.coordinator.router.submit(spec, args, self)
             self._is_apart = was_apart
-            if reply is None and row.blocking is not None:
-                self.last_blocking = row, args
-            if reply is None and row.write:
-                self.unanswered.add_requests(self.server.coordinator.router, [(row, args)])
-        self.server.statistics.tallies.ran(self, row.name, args, perf_counter() - started)
+            if reply is None and spec.blocking is not None:
+                self.last_blocking = spec, args
+            if reply is None and spec.write:
+                self.unanswered.add_requests(self.server.coordinator.router, [(spec, args)])
+        self.server.statistics.tallies.ran(self, spec.name, args, perf_counter() - started)
         return reply
 
-    def share_for(self, row: Row) -> Callable[[ReplicaSet], bool] | None:
+    def share_for(self, spec: CommandSpec) -> Callable[[ReplicaSet], bool] | None:
         """Return the replica sets that a command on all keys covers; None: all."""
         if self.is_at_shard_port:
-            return self.server.shares.for_command(row.name, self.created_s)
-        if self.is_readonly and row.name == "scan" and libraries.scans_replicas(self.library, self.resp):
+            return self.server.shares.for_command(spec.name, self.created_s)
+        if self.is_readonly and spec.name == "scan" and libraries.scans_replicas(self.library, self.resp):
             return self.server.shares.as_replica()
         return None
 
-    def _submit_changed(self, row: Row, args: list[bytes]) -> bytes | None:
+    def _submit_changed(self, spec: CommandSpec, args: list[bytes]) -> bytes | None:
         try:
-            request = for_nodes(self, row, args, self.database)
+            request = for_nodes(self, spec, args, self.database)
         except CommandError as refusal:
-            self.server.statistics.tallies.failed(row.name, str(refusal))
+            self.server.statistics.tallies.failed(spec.name, str(refusal))
             return replies.error(str(refusal))
         return self.server.coordinator.router.submit(*request, self)
 
-    def _execute_tracked(self, row: Row, args: list[bytes]) -> bytes | None:
+    def _execute_tracked(self, spec: CommandSpec, args: list[bytes]) -> bytes | None:
         table = self.server.tracking
-        mark = table.runs(self, row, args)
-        reply = self.execute(row, args)
-        table.ran(self, row, args, mark, is_answered=reply is not None)
+        mark = table.runs(self, spec, args)
+        reply = self.execute(spec, args)
+        table.ran(self, spec, args, mark, is_answered=reply is not None)
         return reply
 
-    def _answer(self, row: Row, args: list[bytes]) -> bytes | None:
-        if row.handler is not None:
-            return self.server.coordinator.executor.execute(row, args, self.resp)
+    def _answer(self, spec: CommandSpec, args: list[bytes]) -> bytes | None:
+        if spec.handler is not None:
+            return self.server.coordinator.executor.execute(spec, args, self.resp)
         self.server.catch_up()
         try:
-            return self.server.answers[row.name](self, args)
+            return self.server.answers[spec.name](self, args)
         except CommandError as error:
-            self.server.statistics.tallies.failed(row.name, str(error))
+            self.server.statistics.tallies.failed(spec.name, str(error))
             return replies.error(str(error))
         except UnreadableError as error:
-            return self.server.coordinator.executor.report_bug(row.name, error)
+            return self.server.coordinator.executor.report_bug(spec.name, error)
 
     def _unless_muted(self, reply: bytes | None) -> bytes | None:
         """CLIENT REPLY OFF and SKIP: the command runs, its reply is an empty one."""
@@ -475,10 +477,10 @@ class Session(Paced):
         """What must be answered before this command, so that replies are as if commands ran in order."""
         pause = self.server.pause
         if pause.is_on:
-            row = find(args)
+            spec = find(args)
             # One that will be refused need not wait.
-            if row is not None and row.takes(len(args)) and pause.holds(self, row, args):
-                held = row
+            if spec is not None and spec.takes(len(args)) and pause.holds(self, spec, args):
+                held = spec
                 return lambda: pause.holds(self, held, args)
         loans = self.server.coordinator.router.loans if self.lanes.joints else None
         if loans and not loans.spanning.may_follow(self.lanes, find(args)):
@@ -486,16 +488,16 @@ class Session(Paced):
         if self.unanswered.kinds and self._queue and self._announces_too_early(args):
             return lambda: self._queue
         if self.lanes or self.pending_reads or (self._queue and self.is_fetched_for):
-            row = find(args)
-            if row is None:
+            spec = find(args)
+            if spec is None:
                 return None
-            writes, spreads = row.write, row.spread is Spread.KEYSPACE
-            if row.name == "exec" and self.transaction is not None:
+            writes, spreads = spec.write, spec.routing is Routing.KEYSPACE
+            if spec.name == "exec" and self.transaction is not None:
                 writes, spreads = bool(self.transaction.writes), self.transaction.spreads
             if spreads and self.is_fetched_for and self.is_waiting:
                 return lambda: self.is_waiting
-            is_apart = spreads or row.gather is not Gather.NO or row.blocking is not None
-            if (is_apart or row.name == "wait") and self.lanes.are_busy:
+            is_apart = spreads or spec.gather is not Gather.NO or spec.blocking is not None
+            if (is_apart or spec.name == "wait") and self.lanes.are_busy:
                 return lambda: self.lanes.are_busy
             if writes and self.pending_reads:
                 return lambda: self.pending_reads
@@ -508,15 +510,15 @@ class Session(Paced):
 
     def _announces_too_early(self, args: list[bytes]) -> bool:
         """Whether a command is a push or a message that would overtake earlier writes."""
-        row = find(args)
-        if row is None or not row.takes(len(args)):
+        spec = find(args)
+        if spec is None or not spec.takes(len(args)):
             return False
         loans = self.server.coordinator.router.loans
         if loans and loans.spanning.are_at_borrower(self.lanes, len(self._queue)):
             return False
         if self.transaction is None:
-            return self.unanswered.hold_requests(self.server.coordinator.router, [(row, args)])
-        return row.name == "exec" and self.unanswered.hold_requests(
+            return self.unanswered.hold_requests(self.server.coordinator.router, [(spec, args)])
+        return spec.name == "exec" and self.unanswered.hold_requests(
             self.server.coordinator.router, self.transaction.requests
         )
 

@@ -27,7 +27,7 @@ class Skipping:
     """What a session has received behind a failed write."""
 
     kinds: int
-    """The `Row.write_kind` of the writes that were under way."""
+    """The `CommandSpec.write_kind` of the writes that were under way."""
     refusal: str
     """The error for its pushes and messages."""
     requests: int = 0

@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any
 from attrs import define, field
 
 from trio_dynomite.access.gate import acting
-from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.coordinator.replication.invalidation import FLUSHED, Invalidation
 from trio_dynomite.coordinator.requests.internal_commands import RUNS_SCRIPTS
 from trio_dynomite.data.databases import key_of, split
@@ -56,7 +56,7 @@ class Tracking:
     """The value of CLIENT CACHING for the next command."""
     is_broken: bool = False
     """Whether the client that it redirects to has disconnected."""
-    last: tuple[Row, list[bytes]] | None = None
+    last: tuple[CommandSpec, list[bytes]] | None = None
     """Its last request, if that had to wait."""
 
     @property
@@ -70,15 +70,15 @@ class Tracking:
         """Whether the reply to `last` may depend on one of these keys. None stands for all."""
         if self.last is None:
             return False
-        row, args = self.last
-        if row.name in _COMPOUND:
+        spec, args = self.last
+        if spec.name in _COMPOUND:
             return True
-        return "readonly" in row.flags and (keys is None or not set(keys).isdisjoint(row.keys(args)))
+        return "readonly" in spec.flags and (keys is None or not set(keys).isdisjoint(spec.keys(args)))
 
 
-def may_read(row: Row) -> bool:
+def may_read(spec: CommandSpec) -> bool:
     """Whether a client may cache the reply to a command."""
-    return "readonly" in row.flags or row.name in RUNS_SCRIPTS
+    return "readonly" in spec.flags or spec.name in RUNS_SCRIPTS
 
 
 def end_caching(session: Session) -> None:
@@ -178,23 +178,26 @@ class TrackingTable:
 
     # What tracking sessions do
 
-    def runs(self, session: Session, row: Row, args: list[bytes]) -> Mark:
+    def runs(self, session: Session, spec: CommandSpec, args: list[bytes]) -> Mark:
         """A tracking session is about to run a command. Return what `ran` needs."""
         tracking = session.tracking
         if tracking is not None and tracking.remembers:
-            if row.name in RUNS_SCRIPTS:
+            if spec.name in RUNS_SCRIPTS:
                 self._script_of, self._saw_script = session, False
             else:
-                self.remember(session, row, args)
+                self.remember(session, spec, args)
         return self.server.coordinator.written_keys.mark()
 
     def submit_transaction(
-        self, session: Session, requests: list[tuple[Row, list[bytes]]], submit: Callable[[], bytes | None]
+        self,
+        session: Session,
+        requests: list[tuple[CommandSpec, list[bytes]]],
+        submit: Callable[[], bytes | None],
     ) -> bytes | None:
         """Call `submit`, and remember what these requests read."""
-        for row, args in requests:
-            self.remember(session, row, args)
-        if not any([row.name in RUNS_SCRIPTS for row, _ in requests]):
+        for spec, args in requests:
+            self.remember(session, spec, args)
+        if not any([spec.name in RUNS_SCRIPTS for spec, _ in requests]):
             return submit()
         self._script_of = session
         reply = submit()
@@ -203,10 +206,10 @@ class TrackingTable:
             self._late_scripts[session] = None
         return reply
 
-    def remember(self, session: Session, row: Row, args: list[bytes]) -> None:
+    def remember(self, session: Session, spec: CommandSpec, args: list[bytes]) -> None:
         """`session` reads the keys of a command, if that is one that reads."""
-        if may_read(row):
-            self._remember(session, row.keys(args))
+        if may_read(spec):
+            self._remember(session, spec.keys(args))
 
     def _remember(self, session: Session, keys: list[bytes]) -> None:
         readers = self.readers
@@ -223,14 +226,14 @@ class TrackingTable:
         while 0 < self.max_keys < len(self.readers):
             self._invalidate(next(iter(self.readers)), 0)
 
-    def script_runs(self, row: Row, args: list[bytes]) -> None:
+    def script_runs(self, spec: CommandSpec, args: list[bytes]) -> None:
         """Note a command that a script runs on this node."""
         if self._script_of is not None:
             self._saw_script = True
-            if "readonly" in row.flags:
-                self._remember(self._script_of, row.keys(args))
-        if self._late_scripts and "readonly" in row.flags:
-            self._remember_late(row.keys(args))
+            if "readonly" in spec.flags:
+                self._remember(self._script_of, spec.keys(args))
+        if self._late_scripts and "readonly" in spec.flags:
+            self._remember_late(spec.keys(args))
 
     def _remember_late(self, keys: list[bytes]) -> None:
         database = self.server.scripts.calls.database
@@ -243,22 +246,24 @@ class TrackingTable:
             else:
                 self._remember(session, keys)
 
-    def ran(self, session: Session, row: Row, args: list[bytes], mark: Mark, *, is_answered: bool) -> None:
+    def ran(
+        self, session: Session, spec: CommandSpec, args: list[bytes], mark: Mark, *, is_answered: bool
+    ) -> None:
         """After a command, notify other clients of what it wrote immediately."""
         if self._script_of is not None:
             self._script_of = None
             if not (self._saw_script and is_answered):
                 # It runs, or may run again, on another node, which does not report what it reads there.
-                self.remember(session, row, args)
+                self.remember(session, spec, args)
             if not is_answered:
                 self._late_scripts[session] = None
         tracking = session.tracking
         if tracking is None:
             return
-        tracking.last = None if is_answered else (row, args)
+        tracking.last = None if is_answered else (spec, args)
         if tracking.no_loop and (own := self.server.coordinator.written_keys.own_since(mark)):
-            self._notify_others(session, own, may_have_read=row.name in _COMPOUND or not row.write)
-        if not row.name.startswith("client|"):
+            self._notify_others(session, own, may_have_read=spec.name in _COMPOUND or not spec.write)
+        if not spec.name.startswith("client|"):
             end_caching(session)
 
     def _wrote(self, waiter: Waiter, own: list[bytes]) -> None:

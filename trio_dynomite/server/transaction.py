@@ -29,7 +29,7 @@ from typing import TYPE_CHECKING
 from attrs import define, field
 
 from trio_dynomite.access import gate
-from trio_dynomite.commands.row import Row, Spread
+from trio_dynomite.commands.spec import CommandSpec, Routing
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.coordinator.multi_key import atomic
 from trio_dynomite.coordinator.requests.announcements import of_requests
@@ -78,18 +78,18 @@ class Transaction:
     is_dirty: bool = False
     """Whether a command was refused while queueing, so that EXEC will refuse everything."""
     writes: int = 0
-    """The `Row.write_kind` of its writes, combined."""
+    """The `CommandSpec.write_kind` of its writes, combined."""
     spreads: bool = False
     """Whether it has a command on all keys."""
     database: int = 0
     """The database of its next command."""
 
-    def add(self, row: Row, args: list[bytes]) -> None:
+    def add(self, spec: CommandSpec, args: list[bytes]) -> None:
         """Queue a request."""
-        self.requests.append((row, args))
+        self.requests.append((spec, args))
         self.size += sum([len(arg) + ARGUMENT_BYTES for arg in args])
-        self.writes |= row.write_kind
-        self.spreads = self.spreads or row.spread is Spread.KEYSPACE
+        self.writes |= spec.write_kind
+        self.spreads = self.spreads or spec.routing is Routing.KEYSPACE
 
 
 def begin(session: Session) -> None:
@@ -116,24 +116,24 @@ def unwatch(session: Session) -> None:
 def databases_of(session: Session, requests: list[Request]) -> list[int]:
     """Return the database of each request; for SELECT and RESET, the one that they select."""
     found, database = [], session.database
-    for row, args in requests:
-        found.append(database := database_after(session, database, row, args))
+    for spec, args in requests:
+        found.append(database := database_after(session, database, spec, args))
     return found
 
 
-def database_after(session: Session, database: int, row: Row, args: list[bytes]) -> int:
+def database_after(session: Session, database: int, spec: CommandSpec, args: list[bytes]) -> int:
     """Return the database that is selected after a request in `database`."""
-    if row.name == "select":
+    if spec.name == "select":
         with suppress(CommandError):
             return session.server.databases.number_of(args[1])
-    return 0 if row.name == "reset" else database
+    return 0 if spec.name == "reset" else database
 
 
 def run(session: Session, requests: list[Request], watched: list[tuple[bytes, int]]) -> bytes | None:
     """Run the queued commands. Return the array of replies, or None if it comes later.
 
     Raises CommandError if they cannot run in their order."""
-    if all([is_on_keys(row) for row, _ in requests]) and requests:
+    if all([is_on_keys(spec) for spec, _ in requests]) and requests:
         if not session.modes & GATED:
             databases = [session.database] * len(requests)
             return _submit(session, requests, databases, watched, is_tracked=_is_tracked(session))
@@ -162,7 +162,9 @@ def _submit(
     submit = partial(
         atomic.submit_transaction, session.server.coordinator.router, extended(commands), watched, session
     )
-    if watched and (new := [args for row, args in requests if session.server.scripts.is_new(row.name, args)]):
+    if watched and (
+        new := [args for spec, args in requests if session.server.scripts.is_new(spec.name, args)]
+    ):
         submit = partial(reply_of, session, partial(_share_after, session, submit, new), stalls=True)
     reply = session.server.tracking.submit_transaction(session, requests, submit) if is_tracked else submit()
     if reply is None:
@@ -189,21 +191,21 @@ def _share_after(
 
 
 def _for_nodes(session: Session, request: Request, database: int, *, shares: bool) -> Command:
-    row, args = request
+    spec, args = request
     try:
-        return for_nodes(session, row, args, database, shares=shares)
+        return for_nodes(session, spec, args, database, shares=shares)
     except CommandError as refusal:
-        session.server.statistics.tallies.failed(row.name, str(refusal))
+        session.server.statistics.tallies.failed(spec.name, str(refusal))
         return None, error(str(refusal))
 
 
 def _count(session: Session, requests: list[Request], seconds: float) -> None:
     """Count and time requests that ran together, each with an equal share."""
     tallies = session.server.statistics.tallies
-    tallies.add_together(Counter([row.name for row, _ in requests]), seconds)
+    tallies.add_together(Counter([spec.name for spec, _ in requests]), seconds)
     if seconds >= tallies.slow_s:
-        for row, args in requests:
-            tallies.on_slow(session, row.name, args, seconds / len(requests))
+        for spec, args in requests:
+            tallies.on_slow(session, spec.name, args, seconds / len(requests))
 
 
 @define(eq=False)
@@ -234,20 +236,22 @@ class Execution:
     def _find_caching(self) -> int:
         if _is_tracked(self.session):
             return 0
-        names = [row.name for row, _ in self.requests]
+        names = [spec.name for spec, _ in self.requests]
         return names.index("client|caching") if "client|caching" in names else len(names)
 
     @cached_property
     def _loads(self) -> dict[bytes, tuple[int, bytes]]:
         """By SHA-1, the index of the first SCRIPT LOAD of a script, and its source."""
-        loads = [(at, args[2]) for at, (row, args) in enumerate(self.requests) if row.name == "script|load"]
+        loads = [(at, args[2]) for at, (spec, args) in enumerate(self.requests) if spec.name == "script|load"]
         return {sha1(source).hexdigest().encode(): (at, source) for at, source in reversed(loads)}
 
     @cached_property
     def _last_write(self) -> int:
         """The highest index of a request that may write keys."""
-        rows = enumerate([row for row, _ in self.requests])
-        return max([at for at, row in rows if row.write and row.spread is not Spread.SESSION], default=-1)
+        specs = enumerate([spec for spec, _ in self.requests])
+        return max(
+            [at for at, spec in specs if spec.write and spec.routing is not Routing.SESSION], default=-1
+        )
 
     @_databases.default
     def _find_databases(self) -> list[int]:
@@ -272,7 +276,7 @@ class Execution:
     def start(self) -> bytes | None:
         """Run it; the reply, or None when it comes later."""
         self._plan()
-        reply, kinds = self._go_on(), reduce(or_, [row.write_kind for row, _ in self.requests], 0)
+        reply, kinds = self._go_on(), reduce(or_, [spec.write_kind for spec, _ in self.requests], 0)
         if reply is None:
             self._place = self.session.stall()
             if kinds:
@@ -344,7 +348,7 @@ class Execution:
 
     def _needs_earlier_writes(self, step: list[int]) -> bool:
         requests = [self.requests[at] for at in step]
-        calls = any([row.name in _CALLS for row, _ in requests])
+        calls = any([spec.name in _CALLS for spec, _ in requests])
         return (
             calls or self._writes(step) or bool(of_requests(self.session.server.coordinator.router, requests))
         )
@@ -358,23 +362,23 @@ class Execution:
 
     def _with_source(self, at: int) -> Request:
         """Return an EVALSHA; as EVAL if its script is yet to be loaded."""
-        row, args = self.requests[at]
+        spec, args = self.requests[at]
         load_at, source = self._loads.get(args[1].lower(), (at, b""))
         if load_at >= at or load_at in self._replies or self._refusal(load_at) is not None:
-            return row, args
-        args = [_WITH_SOURCE[row.name], source, *args[2:]]
+            return spec, args
+        args = [_WITH_SOURCE[spec.name], source, *args[2:]]
         return lookup(args), args
 
     def _execute(self, at: int) -> bytes | None:
         session, listing = self.session, self._listings.moved.get(at)
-        row, args = self.requests[at] if listing is None else listing.to_run
+        spec, args = self.requests[at] if listing is None else listing.to_run
         selected = session.database
-        if row.spread is Spread.KEYSPACE:
+        if spec.routing is Routing.KEYSPACE:
             session.select(self._databases[at])
         session.is_executing = True
-        reply = session.execute(row, args)
+        reply = session.execute(spec, args)
         session.is_executing = False
-        if row.spread is Spread.KEYSPACE:
+        if spec.routing is Routing.KEYSPACE:
             session.select(selected)
         return reply
 
@@ -442,15 +446,15 @@ class Execution:
         return bool(self._failure) or not all(map(_only_reads, done))
 
 
-def _only_reads(row: Row) -> bool:
-    return not row.write and row.spread is not Spread.SESSION
+def _only_reads(spec: CommandSpec) -> bool:
+    return not spec.write and spec.routing is not Routing.SESSION
 
 
 def _steps_around(requests: list[Request], listings: Listings) -> list[list[int]]:
     """Return the steps of a transaction with one unit. That checks the watched keys, even if it is empty."""
     first = {at: None for at, listing in listings.moved.items() if listing.is_first}
-    unit = [at for at, (row, _) in enumerate(requests) if is_on_keys(row)]
-    after = [[at] for at, (row, _) in enumerate(requests) if not (is_on_keys(row) or at in first)]
+    unit = [at for at, (spec, _) in enumerate(requests) if is_on_keys(spec)]
+    after = [[at] for at, (spec, _) in enumerate(requests) if not (is_on_keys(spec) or at in first)]
     return [*[[at] for at in first], unit, *after]
 
 
@@ -462,23 +466,23 @@ def _steps_of(requests: list[Request], *, is_watched: bool) -> Iterator[list[int
     together: list[int] = []
     after: list[int] = []
     has_change, is_bound = False, is_watched
-    for at, (row, _) in enumerate(requests):
-        if row.spread is Spread.KEYSPACE and is_watched and not (row.write or has_change):
+    for at, (spec, _) in enumerate(requests):
+        if spec.routing is Routing.KEYSPACE and is_watched and not (spec.write or has_change):
             yield from _both(together, [])  # the others wait, since WATCH may still abort it
             yield [at]
             together, is_bound = [], False
-        elif row.spread is Spread.KEYSPACE:
+        elif spec.routing is Routing.KEYSPACE:
             if is_watched and not together:
                 yield []  # it checks the watched keys
             yield from _both(together, after)
             yield [at]
             together, after, has_change, is_bound = [], [], False, False
-        elif row.spread is Spread.SESSION:
+        elif spec.routing is Routing.SESSION:
             after.append(at)
-            has_change |= row.name in _CHANGES
+            has_change |= spec.name in _CHANGES
         else:
             together.append(at)
-            if row.name in _CALLS:
+            if spec.name in _CALLS:
                 if has_change:
                     if is_bound:
                         raise CommandError(_CHANGE_WITHIN)

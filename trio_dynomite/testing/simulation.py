@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterable
 
 from attrs import define, evolve, field
 
-from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.config.nodes import NodeSettings
 from trio_dynomite.config.settings import Settings
@@ -126,7 +126,9 @@ class Simulation:
         lanes: Lanes | None = None,
     ) -> Client:
         """As `call`, for a transaction. It is refused if a watched key has another version."""
-        commands: list[tuple[Row | None, list[bytes] | bytes]] = [(lookup(args), args) for args in requests]
+        commands: list[tuple[CommandSpec | None, list[bytes] | bytes]] = [
+            (lookup(args), args) for args in requests
+        ]
         return self._submit(
             name,
             level,

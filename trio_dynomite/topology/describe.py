@@ -9,7 +9,7 @@ _TOKENS_SHOWN = 4
 _UNEVEN = 1.5
 _HEAD = ("node", "tokens", "owns %", "primary %")
 
-Row = tuple[str, str, str, str]
+CommandSpec = tuple[str, str, str, str]
 
 
 def describe(ring: Ring) -> str:
@@ -71,11 +71,11 @@ def _percent(share: float) -> str:
     return f"{share * 100:.1f}"
 
 
-def _widths(rows: Sequence[Row]) -> list[int]:
+def _widths(rows: Sequence[CommandSpec]) -> list[int]:
     return [max(len(cell) for cell in column) for column in zip(*rows, strict=True)]
 
 
-def _line(row: Row, widths: Sequence[int]) -> str:
+def _line(row: CommandSpec, widths: Sequence[int]) -> str:
     name, tokens, owned, led = row
     return f"{name:<{widths[0]}}  {tokens:<{widths[1]}}  {owned:>{widths[2]}}  {led:>{widths[3]}}"
 

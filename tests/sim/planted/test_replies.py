@@ -31,12 +31,12 @@ def read_any_copy_under_watch(patch: pytest.MonkeyPatch) -> None:
 
 def put_nothing_back(patch: pytest.MonkeyPatch) -> None:
     """What was taken for a client that has left is gone."""
-    patch.setattr(blocking, "to_put_back", lambda row, args, reply: None)
+    patch.setattr(blocking, "to_put_back", lambda spec, args, reply: None)
 
 
 def tell_what_nobody_acknowledged(patch: pytest.MonkeyPatch) -> None:
     """A write that changes nothing is answered at once, whatever it has seen."""
-    patch.setattr(Quorums, "confirm", lambda self, replica_set, row, args, caller, reply: reply)
+    patch.setattr(Quorums, "confirm", lambda self, replica_set, spec, args, caller, reply: reply)
 
 
 def leave_half_of_a_script(patch: pytest.MonkeyPatch) -> None:

@@ -5,7 +5,7 @@ from hypothesis import given, settings
 
 from tests.conformance.acl_requests import GOOD_RULES, RULES
 from trio_dynomite.access.denial import Reason
-from trio_dynomite.access.rules import CATEGORIES, EVERY_ROW, members
+from trio_dynomite.access.rules import CATEGORIES, EVERY_SPEC, members
 from trio_dynomite.access.user import User
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.errors import CommandError
@@ -172,7 +172,7 @@ def test_unrestricted_commands_need_no_check_of_arguments() -> None:
     made = user("+@all -get &*")
     assert {"ping", "config|get", "publish", "auth"} <= made.free
     assert not {"get", "set", "mget", "sort"} & made.free
-    assert user("+@all ~*").free == frozenset(EVERY_ROW) - {
+    assert user("+@all ~*").free == frozenset(EVERY_SPEC) - {
         "publish",
         "spublish",
         "subscribe",

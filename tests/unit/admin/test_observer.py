@@ -14,9 +14,9 @@ from trio_dynomite.admin.problems import Settings, find_problems
 from trio_dynomite.cli.drain import needed_for
 from trio_dynomite.cli.repair import unequal
 from trio_dynomite.cluster.recovery.sync import Sync
-from trio_dynomite.commands.memcached.rows import SET, STORING
+from trio_dynomite.commands.memcached.specs import SET, STORING
 from trio_dynomite.commands.memcached.store import STALE
-from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.config.settings import Access, Repair
 from trio_dynomite.model import Level
 from trio_dynomite.server.report.report import report_of
@@ -44,7 +44,7 @@ def say(simulation: Simulation, name: str, *words: str) -> None:
     simulation.run_for(0.1)
 
 
-def send_item(simulation: Simulation, name: str, row: Row, *args: bytes) -> None:
+def send_item(simulation: Simulation, name: str, row: CommandSpec, *args: bytes) -> None:
     """Send a command of memcached for the key k."""
     request = [row.name.encode(), b"k", *args]
     simulation._submit(

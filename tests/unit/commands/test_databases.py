@@ -4,8 +4,8 @@ import pytest
 
 from trio_dynomite.commands.databases import named
 from trio_dynomite.commands.reference import key_specs
-from trio_dynomite.commands.row import Spread
-from trio_dynomite.commands.table import ROWS, SUBCOMMANDS, lookup
+from trio_dynomite.commands.spec import Routing
+from trio_dynomite.commands.table import SPECS, SUBCOMMANDS, lookup
 from trio_dynomite.data.databases import name_of
 from trio_dynomite.errors import CommandError
 
@@ -38,17 +38,22 @@ def test_key_arguments_get_the_prefix_of_their_database(line: str, args: list[by
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "row",
-    [row for rows in (ROWS, *SUBCOMMANDS.values()) for row in rows.values() if row.spread is Spread.KEY],
-    ids=lambda row: row.name,
+    "spec",
+    [
+        spec
+        for specs in (SPECS, *SUBCOMMANDS.values())
+        for spec in specs.values()
+        if spec.routing is Routing.KEY
+    ],
+    ids=lambda spec: spec.name,
 )
-def test_each_command_finds_its_keys_after_they_got_a_database_prefix(row: object) -> None:
+def test_each_command_finds_its_keys_after_they_got_a_database_prefix(spec: object) -> None:
     """Whatever finds the keys must find them where they stand, and not make others."""
-    assert isinstance(row, type(lookup([b"GET", b"k"])))
-    if row.name in ("copy", "move") or not key_specs(row.name):
+    assert isinstance(spec, type(lookup([b"GET", b"k"])))
+    if spec.name in ("copy", "move") or not key_specs(spec.name):
         return
-    args = [*row.name.encode().split(b"|"), *[b"1"] * 12][: row.arity if row.arity > 0 else 12]
-    before, after = row.keys(args), row.keys(named(row, args, 1, int)[1])
+    args = [*spec.name.encode().split(b"|"), *[b"1"] * 12][: spec.arity if spec.arity > 0 else 12]
+    before, after = spec.keys(args), spec.keys(named(spec, args, 1, int)[1])
     assert after == [name_of(1, key) for key in before]
 
 

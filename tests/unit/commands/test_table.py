@@ -3,11 +3,11 @@
 import pytest
 
 from trio_dynomite.commands.introspection import command, get_keys, get_keys_and_flags
-from trio_dynomite.commands.row import Spread
-from trio_dynomite.commands.table import ROWS, SUBCOMMANDS, TABLE, find, lookup, named
+from trio_dynomite.commands.spec import Routing
+from trio_dynomite.commands.table import SPECS, SUBCOMMANDS, TABLE, find, lookup, named
 from trio_dynomite.errors import CommandError
 
-EVERY_ROW = [*ROWS.values(), *(row for rows in SUBCOMMANDS.values() for row in rows.values())]
+EVERY_SPEC = [*SPECS.values(), *(spec for specs in SUBCOMMANDS.values() for spec in specs.values())]
 
 
 def words(line: str) -> list[bytes]:
@@ -16,9 +16,9 @@ def words(line: str) -> list[bytes]:
 
 @pytest.mark.parametrize("name", ["get", "GET", "gEt"])
 def test_a_command_is_found_in_any_case(name: str) -> None:
-    row = find(words(f"{name} key"))
-    assert row is not None
-    assert row.name == "get"
+    spec = find(words(f"{name} key"))
+    assert spec is not None
+    assert spec.name == "get"
 
 
 ABOUT_KEYS = {"watch", "move", "migrate", "ssubscribe", "sunsubscribe", "spublish"}
@@ -26,22 +26,24 @@ ABOUT_KEYS = {"watch", "move", "migrate", "ssubscribe", "sunsubscribe", "spublis
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("row", EVERY_ROW, ids=lambda row: row.name)
-def test_table_finds_rows_by_any_case_and_by_subcommand(row) -> None:  # type: ignore[no-untyped-def]
-    answered_elsewhere = row.spread in (Spread.SESSION, Spread.KEYSPACE)
+@pytest.mark.parametrize("spec", EVERY_SPEC, ids=lambda spec: spec.name)
+def test_table_finds_specs_by_any_case_and_by_subcommand(spec) -> None:  # type: ignore[no-untyped-def]
+    answered_elsewhere = spec.routing in (Routing.SESSION, Routing.KEYSPACE)
     assert (
-        answered_elsewhere == (row.handler is None) or row.name == "pfselftest" or row.name.endswith("|help")
+        answered_elsewhere == (spec.handler is None)
+        or spec.name == "pfselftest"
+        or spec.name.endswith("|help")
     )
-    has_keys = row.first > 0 or row.keys_of is not None
-    assert has_keys == (not answered_elsewhere or row.name in ABOUT_KEYS)
+    has_keys = spec.first > 0 or spec.keys_of is not None
+    assert has_keys == (not answered_elsewhere or spec.name in ABOUT_KEYS)
 
 
 def test_subcommands_are_found_although_the_fast_table_lacks_containers() -> None:
     assert TABLE.get(b"OBJECT") is None
-    assert TABLE[b"set"] is TABLE[b"SET"] is ROWS[b"set"]
-    row = find(words("Object Encoding key"))
-    assert row is not None
-    assert row.name == "object|encoding"
+    assert TABLE[b"set"] is TABLE[b"SET"] is SPECS[b"set"]
+    spec = find(words("Object Encoding key"))
+    assert spec is not None
+    assert spec.name == "object|encoding"
 
 
 @pytest.mark.parametrize(
@@ -87,16 +89,16 @@ def test_flags_of_set_depend_on_its_options() -> None:
 
 
 def test_dyno_config_conn_consistency_is_in_the_command_table() -> None:
-    row = named(b"DYNO_CONFIG:CONN_CONSISTENCY")
-    assert row is not None
-    assert row.takes(2)
+    spec = named(b"DYNO_CONFIG:CONN_CONSISTENCY")
+    assert spec is not None
+    assert spec.takes(2)
     assert b"consistency level" in command(words("COMMAND DOCS dyno_config:conn_consistency"), 2)
 
 
 def test_command_count_list_and_info_agree() -> None:
-    assert command(words("COMMAND COUNT"), 2) == b":%d\r\n" % len(ROWS)
-    assert command(words("COMMAND LIST"), 2).startswith(b"*%d\r\n" % len(EVERY_ROW))
-    assert command(words("COMMAND"), 2).startswith(b"*%d\r\n" % len(ROWS))
+    assert command(words("COMMAND COUNT"), 2) == b":%d\r\n" % len(SPECS)
+    assert command(words("COMMAND LIST"), 2).startswith(b"*%d\r\n" % len(EVERY_SPEC))
+    assert command(words("COMMAND"), 2).startswith(b"*%d\r\n" % len(SPECS))
     assert command(words("COMMAND INFO"), 3) == command(words("COMMAND"), 3)
     assert command(words("COMMAND LIST FILTERBY PATTERN GETR*"), 2) == b"*1\r\n$8\r\ngetrange\r\n"
     assert b"$6\r\nappend\r\n" in command(words("COMMAND LIST FILTERBY ACLCAT String"), 2)

@@ -8,7 +8,7 @@ import pytest
 
 from tests.unit.simulated.spanning import ONE, QUORUM, Cluster, started
 from trio_dynomite.cluster.replication.replica import Replica
-from trio_dynomite.commands.table import ROWS
+from trio_dynomite.commands.table import SPECS
 from trio_dynomite.model import Level
 from trio_dynomite.server.script_clock import ScriptClock
 
@@ -34,9 +34,9 @@ def test_key_set_after_a_slow_write_gets_its_full_ttl(
     is_forwarded: bool, slow: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     cluster = started()
-    client, row = cluster.client("" if is_forwarded else cluster.borrower), ROWS[b"spop"]
-    assert row.handler is not None
-    monkeypatch.setattr(row, "handler", slowly(cluster, row.handler))
+    client, spec = cluster.client("" if is_forwarded else cluster.borrower), SPECS[b"spop"]
+    assert spec.handler is not None
+    monkeypatch.setattr(spec, "handler", slowly(cluster, spec.handler))
 
     assert client(*slow, "SET $c mine NX PX 300") == b"OK"
     assert client("GET $c") == b"mine"
@@ -47,9 +47,9 @@ def test_key_that_expires_during_a_slow_read_is_absent_for_the_next_command(
     level: Level, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     cluster = started([2])
-    client, row = cluster.client(level=level), ROWS[b"bitcount"]
-    assert row.handler is not None
-    monkeypatch.setattr(row, "handler", slowly(cluster, row.handler))
+    client, spec = cluster.client(level=level), SPECS[b"bitcount"]
+    assert spec.handler is not None
+    monkeypatch.setattr(spec, "handler", slowly(cluster, spec.handler))
     client("SET $b old PX 200")
 
     assert client("BITCOUNT $b", "GET $b") is None

@@ -13,7 +13,7 @@ from tests.servers import connected, started
 from tests.serving import serve_at_once
 from tests.unit.coordinator.lone_node import Lone, decoded
 from tests.unit.storage.redis.sync_connection import SyncConnection
-from trio_dynomite.commands.module_rows import rows_of
+from trio_dynomite.commands.module_specs import specs_of
 from trio_dynomite.commands.table import learn, lookup
 from trio_dynomite.data.record import EXPIRES, VALUE, Record
 from trio_dynomite.model import Level
@@ -89,7 +89,7 @@ class Node:
         self.coordinator.begin(EPOCH_MS, 0.0)
         self.store.begin(lambda: None)
         wire.pump()
-        rows = rows_of(
+        specs = specs_of(
             [
                 [
                     b"x." + name,
@@ -106,7 +106,7 @@ class Node:
                 for name in NAMES
             ]
         )
-        self.store.module_commands = frozenset([row.name for row in learn(rows)])
+        self.store.module_commands = frozenset([spec.name for spec in learn(specs)])
         serve_at_once(self.coordinator)
         self.lone.turn()
 

@@ -247,5 +247,5 @@ def test_misrouted_request_of_a_peer_is_returned_without_running() -> None:
     for args in ([b"MGET", *keys], [b"MSET", keys[0], b"v", keys[1], b"v"], [b"DEL", *keys]):
         answers: list[bytes | None] = []
         request = Request(lookup(args), args, ONE, ONE, 2, None, ReplyTo(answers.append))
-        node.turn(partial(node.coordinator.router.submit, request.row, args, request))
+        node.turn(partial(node.coordinator.router.submit, request.spec, args, request))
         assert answers == [None], args

@@ -5,7 +5,7 @@ from collections.abc import Callable
 import pytest
 
 from tests.unit.server.answers_subject import NOW_MS, Client, Subject, make_subject
-from trio_dynomite.commands.sessions.rows import ACL_ROWS
+from trio_dynomite.commands.sessions.specs import ACL_SPECS
 from trio_dynomite.server.answers import acl
 from trio_dynomite.server.modes import GATED
 from trio_dynomite.server.permission import STRANGERS_OUTPUT, after_change
@@ -36,7 +36,7 @@ def make(root: Client, name: str, rules: str) -> None:
 
 
 def test_every_acl_subcommand_has_a_handler() -> None:
-    assert {row.name for row in ACL_ROWS} - {"acl"} == set(acl.ANSWERS)
+    assert {spec.name for spec in ACL_SPECS} - {"acl"} == set(acl.ANSWERS)
 
 
 def test_login_is_needed_only_with_a_password(subject: Subject) -> None:

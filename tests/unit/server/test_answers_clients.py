@@ -231,6 +231,6 @@ def test_help_names_every_subcommand_that_does_something(client: Client, contain
         for name in client("COMMAND", "LIST", "FILTERBY", "PATTERN", f"{container.lower()}|*")
     }
     for name in listed - heads:
-        (row,) = client("COMMAND", "INFO", f"{container}|{name}")
-        reply = client(container, name, *["1"] * (abs(row[1]) - 2))
+        (spec,) = client("COMMAND", "INFO", f"{container}|{name}")
+        reply = client(container, name, *["1"] * (abs(spec[1]) - 2))
         assert " is not " in str(reply), name

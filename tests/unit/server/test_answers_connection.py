@@ -3,7 +3,7 @@
 import pytest
 
 from tests.unit.server.answers_subject import NOW_MS, Client, Subject, make_subject
-from trio_dynomite.commands.row import Spread
+from trio_dynomite.commands.spec import Routing
 from trio_dynomite.commands.table import FAMILIES, SUBCOMMANDS
 from trio_dynomite.model import Level
 from trio_dynomite.server.answers.table import ANSWERS
@@ -17,8 +17,8 @@ def subject() -> Subject:
 
 def test_session_commands_and_their_handlers_match_one_to_one() -> None:
     bare = set(SUBCOMMANDS) - {"command"}
-    rows = [row for family in FAMILIES.values() for row in family if row.spread is Spread.SESSION]
-    assert {row.name for row in rows if row.handler is None} - bare == set(ANSWERS)
+    specs = [spec for family in FAMILIES.values() for spec in family if spec.routing is Routing.SESSION]
+    assert {spec.name for spec in specs if spec.handler is None} - bare == set(ANSWERS)
 
 
 def test_ping_and_echo_give_back_what_they_were_given(client: Client) -> None:

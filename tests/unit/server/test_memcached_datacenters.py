@@ -2,8 +2,8 @@
 
 import pytest
 
-from trio_dynomite.commands.memcached.rows import INCR, MA, STORING
-from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.memcached.specs import INCR, MA, STORING
+from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.model import Level
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
@@ -11,14 +11,14 @@ from trio_dynomite.testing.simulation import Simulation
 pytestmark = pytest.mark.usefixtures("few_slots")
 
 
-def send_item(simulation: Simulation, name: str, row: Row, *args: bytes) -> None:
+def send_item(simulation: Simulation, name: str, spec: CommandSpec, *args: bytes) -> None:
     """Send a command of memcached for the key k."""
-    request = [row.name.encode(), b"k", *args]
+    request = [spec.name.encode(), b"k", *args]
     simulation._submit(
         name,
         Level.DC_ONE,
         lambda _: None,
-        lambda coordinator, client: coordinator.router.submit(row, request, client),
+        lambda coordinator, client: coordinator.router.submit(spec, request, client),
         None,
     )
 

@@ -10,7 +10,7 @@ from tests.unit.server.answers_subject import Wire, decoded
 from tests.unit.server.cluster_subject import Cluster, ClusterClient
 from tests.unit.server.test_sentinel import FIRST, SECOND, THIRD, pairs
 from trio_dynomite.access.passwords import hashed
-from trio_dynomite.commands.table import ROWS
+from trio_dynomite.commands.table import SPECS
 from trio_dynomite.config.sentinel import Sentinel
 from trio_dynomite.config.settings import Access
 from trio_dynomite.testing.layouts import layout
@@ -70,7 +70,7 @@ def test_sentinel_port_refuses_data_commands_even_after_auth(cluster: Cluster) -
     allowed = (
         "auth client echo hello info ping quit role sentinel subscribe psubscribe unsubscribe punsubscribe"
     )
-    for name in ROWS.keys() - allowed.encode().split():
+    for name in SPECS.keys() - allowed.encode().split():
         assert client.raw(name, "a").startswith(b"-ERR unknown command"), name
     for words in (("LIST",), ("KILL", "TYPE", "normal"), ("PAUSE", "1000"), ("UNBLOCK", "1"), ("INFO",)):
         assert client.raw("CLIENT", *words).startswith(b"-ERR unknown subcommand"), words

@@ -10,7 +10,7 @@ import pytest
 from attrs import define, field
 
 from tests.unit.server.answers_subject import Client, Subject
-from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.coordinator.coordinator import Coordinator
 from trio_dynomite.coordinator.multi_key import atomic
 from trio_dynomite.protocol.replies import NULL_ARRAY, array, error, integer
@@ -32,7 +32,7 @@ class Book:
         return self._answer(caller, lambda: array([integer(self.versions.get(key, 0)) for key in keys]))
 
     def run(
-        self, requests: list[tuple[Row, list[bytes]]], watched: list[tuple[bytes, int]], caller: Any
+        self, requests: list[tuple[CommandSpec, list[bytes]]], watched: list[tuple[bytes, int]], caller: Any
     ) -> bytes | None:
         def act() -> bytes:
             if any(self.versions.get(key, 0) != version for key, version in watched):
@@ -41,7 +41,7 @@ class Book:
                 return self.refusal
             self.wholes.append([args[0] for _, args in requests])
             return array(
-                [self.coordinator.executor.execute(row, args, caller.resp) for row, args in requests]
+                [self.coordinator.executor.execute(spec, args, caller.resp) for spec, args in requests]
             )
 
         return self._answer(caller, act)

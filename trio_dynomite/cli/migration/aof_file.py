@@ -78,10 +78,10 @@ class AppendOnly:
                 if word == b"SELECT" and len(words) == 2 and words[1].isdigit():
                     database = int(words[1])
                     continue
-                row = find(words)
-                if word != b"XNACK" and (row is None or not row.takes(len(words))):
+                spec = find(words)
+                if word != b"XNACK" and (spec is None or not spec.takes(len(words))):
                     raise DamagedFile(f"{_shown(words)} is an unknown command: {ADVICE}", at, name)
-                found.update([(database, key) for key in (words[1:2] if row is None else row.keys(words))])
+                found.update([(database, key) for key in (words[1:2] if spec is None else spec.keys(words))])
         return None if is_all else found
 
     def _snapshot(self, name: str, data: bytes | mmap) -> Iterator[Item]:

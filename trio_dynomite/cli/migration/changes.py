@@ -14,7 +14,7 @@ from attrs import define, field
 from trio_dynomite.cli.migration.entries import Entry, field_expiries
 from trio_dynomite.cli.migration.recorded import Words, with_fixed_expiry
 from trio_dynomite.commands import databases
-from trio_dynomite.commands.row import Gather, Row
+from trio_dynomite.commands.spec import CommandSpec, Gather
 from trio_dynomite.data.databases import name_of
 from trio_dynomite.topology.partitioner import make
 
@@ -76,7 +76,7 @@ class Change:
         return self.words[0] == b"SET" and not any(word.upper() in _CONDITIONS for word in self.words[3:])
 
 
-def changes_of(row: Row, words: Words, database: int, end: int, now_ms: int) -> list[Change]:
+def changes_of(row: CommandSpec, words: Words, database: int, end: int, now_ms: int) -> list[Change]:
     """The changes of a translated command: one for each key if they are independent. Raises CommandError."""
     if words[0] in _DELETIONS:
         parts = [[words[0], key] for key in words[1:]]

@@ -129,18 +129,18 @@ class Replay:
         return None if value is None else Entry(*split(name), value, self.keyspace.expires_ms(name))
 
     def _run(self, words: list[bytes]) -> bytes:
-        row, keyspace = lookup(words), self.keyspace
-        if row.handler is None or row.name.startswith(("eval", "fcall")):
-            raise CommandError(f"ERR {row.name} cannot be executed during an import")
-        row, words = databases.named(row, words, self._kept(self.database), self._number_kept)
-        assert row.handler is not None
+        spec, keyspace = lookup(words), self.keyspace
+        if spec.handler is None or spec.name.startswith(("eval", "fcall")):
+            raise CommandError(f"ERR {spec.name} cannot be executed during an import")
+        spec, words = databases.named(spec, words, self._kept(self.database), self._number_kept)
+        assert spec.handler is not None
         # Groups need the present time, since no delivery can be later. Their stream must not expire by it.
-        key = row.keys(words)[0] if row.name in _OF_CONSUMERS else None
+        key = spec.keys(words)[0] if spec.name in _OF_CONSUMERS else None
         expires_ms = 0 if key is None else keyspace.expires_ms(key)
         if key is not None and expires_ms:
             keyspace.expire(key, 0)
         keyspace.clock.now_ms = 1 if key is None else self.now_ms
-        reply = row.handler(keyspace, words)
+        reply = spec.handler(keyspace, words)
         keyspace.clock.now_ms = 1
         if key is not None and expires_ms:
             keyspace.expire(key, expires_ms)

@@ -125,7 +125,7 @@ def _number(text: bytes) -> float:
 
 
 def weight_keys(ks: Keyspace, args: list[bytes]) -> list[bytes]:
-    """Return the keys that BY and GET refer to, for `Row.more_keys`."""
+    """Return the keys that BY and GET refer to, for `CommandSpec.more_keys`."""
     found = patterns(args)
     if not found or (kind := ks.kind(args[1])) not in ("list", "set", "zset"):
         return []

@@ -95,7 +95,7 @@ def straying_option(
 
 
 def sort_keys(args: list[bytes]) -> list[bytes]:
-    """For `Row.keys_of`: the key to sort and, last, the one to store in when there is one."""
+    """For `CommandSpec.keys_of`: the key to sort and, last, the one to store in when there is one."""
     store: list[bytes] = []
     position = 2
     while position < len(args):

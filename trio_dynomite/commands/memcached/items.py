@@ -1,7 +1,7 @@
 """memcached's classic commands (https://github.com/memcached/memcached/blob/1.6.18/doc/protocol.txt).
 
-Replies are complete memcached lines. The server builds the arguments for the rows in `rows.py`, so they need
-no validation.
+Replies are complete memcached lines. The server builds the arguments for the specs in `specs.py`, so they
+need no validation.
 """
 
 from collections.abc import Callable

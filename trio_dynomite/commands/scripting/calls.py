@@ -11,18 +11,18 @@ from attrs import define, field
 from trio_dynomite.commands.databases import NumberOf, named
 from trio_dynomite.commands.keys.keys import only_database
 from trio_dynomite.commands.keyspace import Keyspace
-from trio_dynomite.commands.row import Row
 from trio_dynomite.commands.scripting.machine import stop
+from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.data.databases import MARK
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import error
 
-Lookup = Callable[[list[bytes]], Row]
-"""Finds the row of a request, like `commands.table.lookup`. Raises CommandError if there is none."""
+Lookup = Callable[[list[bytes]], CommandSpec]
+"""Finds the spec of a request, like `commands.table.lookup`. Raises CommandError if there is none."""
 WillWrite = Callable[[Iterable[bytes]], None]
 """Called with the keys of a command that writes, before it runs."""
 
-MustStop = Callable[[Row, list[bytes]], bool]
+MustStop = Callable[[CommandSpec, list[bytes]], bool]
 """Called before each command. Returns whether the script must be undone, to run again later."""
 
 NOT_ALLOWED = "ERR This Valkey command is not allowed from script"
@@ -43,12 +43,12 @@ class ElsewhereError(OutOfReachError):
     """The same for a script that will run again where it has the key. It is stopped, even within `pcall`."""
 
 
-def not_from_scripts(row: Row, args: list[bytes], resp: int) -> bytes:
+def not_from_scripts(spec: CommandSpec, args: list[bytes], resp: int) -> bytes:
     """Reject a command without a handler, unless the node answers it for scripts."""
     raise CommandError(NOT_ALLOWED)
 
 
-def any_key(row: Row, args: list[bytes]) -> str | None:
+def any_key(spec: CommandSpec, args: list[bytes]) -> str | None:
     """Allow any key, because all of them are on this node."""
     return None
 
@@ -58,14 +58,14 @@ class Calls:
     """Runs the commands of scripts on this node."""
 
     lookup: Lookup
-    may_touch: Callable[[Row, list[bytes]], str | None] = any_key
+    may_touch: Callable[[CommandSpec, list[bytes]], str | None] = any_key
     """Returns why this node cannot run a command on these keys now, or None. The keys contain their
     database. May raise OutOfReachError."""
     may_run: Callable[[list[bytes]], str | None] = lambda _: None
     """Returns why the user of the script may not run a command ("NOPERM …"), or None."""
-    beyond: Callable[[Row, list[bytes], int], bytes] = not_from_scripts
+    beyond: Callable[[CommandSpec, list[bytes], int], bytes] = not_from_scripts
     """Answers commands without a handler: those about the node (TIME, PUBLISH…) and about all keys."""
-    runs: Callable[[Row, list[bytes]], None] = lambda row, args: None
+    runs: Callable[[CommandSpec, list[bytes]], None] = lambda spec, args: None
     """Called for every command that runs."""
     number_of: NumberOf = only_database
     database: int = 0
@@ -80,7 +80,7 @@ class Calls:
     """That of the running script."""
     has_stopped: bool = False
     """Whether it has stopped the script."""
-    _simple: dict[bytes, Row] = field(factory=dict, init=False)
+    _simple: dict[bytes, CommandSpec] = field(factory=dict, init=False)
     """The commands with one key that scripts have run, by their names in upper case."""
 
     def declare(self, keys: list[bytes]) -> None:
@@ -102,23 +102,23 @@ class Calls:
 
         `will_write` is None for a script that may only read."""
         try:
-            row = self._simple.get(args[0].upper())
+            spec = self._simple.get(args[0].upper())
             if (
-                row is not None
-                and ((size := len(args)) == row.fixed_arity or size >= row.least_arity)
-                and (key := args[row.first]) in self.reached
-                and not (self.database or (will_write is None and row.write))
+                spec is not None
+                and ((size := len(args)) == spec.fixed_arity or size >= spec.least_arity)
+                and (key := args[spec.first]) in self.reached
+                and not (self.database or (will_write is None and spec.write))
             ):
                 if self.must_stop is not None:
-                    self._check(row, args)
-                self.runs(row, args)
-                if row.write and will_write is not None:
+                    self._check(spec, args)
+                self.runs(spec, args)
+                if spec.write and will_write is not None:
                     will_write((key,))
-                return ks.call(row, args, resp)
-            row, args = self._allowed(args, readonly=will_write is None)
-            if row.write and will_write is not None:
-                will_write(row.keys(args))
-            return ks.call(row, args, resp) if row.handler is not None else self.beyond(row, args, resp)
+                return ks.call(spec, args, resp)
+            spec, args = self._allowed(args, readonly=will_write is None)
+            if spec.write and will_write is not None:
+                will_write(spec.keys(args))
+            return ks.call(spec, args, resp) if spec.handler is not None else self.beyond(spec, args, resp)
         except CommandError as refusal:
             return error(str(refusal))
         except ElsewhereError as reason:
@@ -132,36 +132,36 @@ class Calls:
         refusal, self.out_of_reach = self.out_of_reach, b""
         return bool(refusal) and reply.startswith(refusal.removesuffix(b"\r\n") + b" script: ")
 
-    def _allowed(self, args: list[bytes], readonly: bool) -> tuple[Row, list[bytes]]:
-        row = self._row(args)
-        if "noscript" in row.flags:
+    def _allowed(self, args: list[bytes], readonly: bool) -> tuple[CommandSpec, list[bytes]]:
+        spec = self._spec(args)
+        if "noscript" in spec.flags:
             raise CommandError(NOT_ALLOWED)
         denied = self.may_run(args)
         if denied is not None:
             raise CommandError(f"ERR ACL failure in script: {denied.removeprefix('NOPERM ')}")
-        if readonly and (row.write or row.name in _MAY_REPLICATE):
+        if readonly and (spec.write or spec.name in _MAY_REPLICATE):
             raise CommandError(_WRITES)
-        if "pubsub" in row.flags:  # SPUBLISH's "key" is a channel, which has no database and no primary
-            self.runs(row, args)
-            return row, args
-        request = named(row, args, self.database, self.number_of)
+        if "pubsub" in spec.flags:  # SPUBLISH's "key" is a channel, which has no database and no primary
+            self.runs(spec, args)
+            return spec, args
+        request = named(spec, args, self.database, self.number_of)
         refusal = self.may_touch(*request)
         if refusal is not None:
             raise CommandError(refusal)
-        if row.has_one_key and request[1] is args and self.checks_only_keys():
-            self.reached.add(args[row.first])
-            if row.handler is not None and "|" not in row.name:
-                self._simple[args[0].upper()] = row
+        if spec.has_one_key and request[1] is args and self.checks_only_keys():
+            self.reached.add(args[spec.first])
+            if spec.handler is not None and "|" not in spec.name:
+                self._simple[args[0].upper()] = spec
         self._check(*request)
-        self.runs(row, args)
+        self.runs(spec, args)
         return request
 
-    def _check(self, row: Row, args: list[bytes]) -> None:
-        if self.must_stop is not None and (self.has_stopped or self.must_stop(row, args)):
+    def _check(self, spec: CommandSpec, args: list[bytes]) -> None:
+        if self.must_stop is not None and (self.has_stopped or self.must_stop(spec, args)):
             self.has_stopped = True
             raise ElsewhereError(_WAITS)
 
-    def _row(self, args: list[bytes]) -> Row:
+    def _spec(self, args: list[bytes]) -> CommandSpec:
         try:
             return self.lookup(args)
         except CommandError as refusal:

@@ -9,7 +9,7 @@ from collections import Counter
 from collections.abc import Iterator
 from functools import lru_cache
 
-from trio_dynomite.commands.table import ROWS
+from trio_dynomite.commands.table import SPECS
 
 _KEY = rb"KEYS\[\w+\]"
 _API = re.compile(rb"\b(?:redis|server)\b(?!\.(?!p?call\b)\w)")
@@ -57,8 +57,8 @@ def _is_declared(call: re.Match[bytes], aliases: set[bytes]) -> bool:
     name, key, is_last = call[2].lower(), call[3], call[4] == b")"
     if name in _WITHOUT_KEYS:
         return True
-    row = ROWS.get(name)
-    if row is None or key is None or row.first != 1 or not (row.has_one_key or is_last):
+    spec = SPECS.get(name)
+    if spec is None or key is None or spec.first != 1 or not (spec.has_one_key or is_last):
         return False
     return key.startswith(b"KEYS[") or key in aliases
 

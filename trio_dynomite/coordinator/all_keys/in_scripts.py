@@ -19,7 +19,7 @@ from trio_dynomite.protocol.replies import NULL, array, bulk, bulk_array, intege
 from trio_dynomite.storage.contract import SLOTS
 
 if TYPE_CHECKING:
-    from trio_dynomite.commands.row import Row
+    from trio_dynomite.commands.spec import CommandSpec
     from trio_dynomite.coordinator.all_keys.survey import Surveyor
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
     from trio_dynomite.storage.keyspace import StoreKeyspace
@@ -35,11 +35,11 @@ _SPREAD = (
 )
 
 
-def tagged_key(partitioner: Partitioner, row: Row, args: list[bytes]) -> bytes | None:
+def tagged_key(partitioner: Partitioner, spec: CommandSpec, args: list[bytes]) -> bytes | None:
     """Return a key with the hash tag of all keys that KEYS or SCAN can find; None if there is none."""
     if len(args) == 1:
         return None
-    pattern = args[1] if row.name == "keys" else keyspace_commands.scan_options(args[2:])[0]
+    pattern = args[1] if spec.name == "keys" else keyspace_commands.scan_options(args[2:])[0]
     return keyspace_commands.tag_of(partitioner, pattern)
 
 
@@ -78,13 +78,13 @@ def _are_others_settled(surveyor: Surveyor, own: ReplicaSet | None) -> bool:
     return all([one.may_list(Level.DC_QUORUM) and not is_writing(one) for one in others])
 
 
-def list_keys(surveyor: Surveyor, row: Row, args: list[bytes], database: int, resp: int) -> bytes:
+def list_keys(surveyor: Surveyor, spec: CommandSpec, args: list[bytes], database: int, resp: int) -> bytes:
     """Answer one of these commands. The caller has checked the `tagged_key`. Raises CommandError."""
     table = surveyor.table
     partitioner = table.ring.partitioner
     if surveyor.store.capabilities.is_remote:
         raise CommandError(_ON_SERVER)
-    if (key := tagged_key(partitioner, row, args)) is not None:
+    if (key := tagged_key(partitioner, spec, args)) is not None:
         first = last = partitioner.position(key)
     elif all(
         [
@@ -96,13 +96,13 @@ def list_keys(surveyor: Surveyor, row: Row, args: list[bytes], database: int, re
     else:
         raise CommandError(_SPREAD)
     surveyor.router.executor.note_list(table.replica_sets if key is None else [])
-    if row.name == "dbsize":
+    if spec.name == "dbsize":
         return integer(survey.count_keys(surveyor, CountKeys(first, last, Level.DC_ONE, database)))
-    if row.name == "randomkey":
+    if spec.name == "randomkey":
         any_key = RandomKey(first, last, Level.DC_ONE, database)
         chosen = survey.random_key(surveyor, any_key, survey.slots_to_list(surveyor, any_key))
         return bulk(chosen[0]) if chosen else NULL[resp]
-    if row.name == "keys":
+    if spec.name == "keys":
         asked = ListKeys(first, last, Level.DC_ONE, pattern_argument(args[1]), database)
         return bulk_array(survey.list_keys(surveyor, asked, survey.slots_to_list(surveyor, asked)))
     place = keyspace_commands.place_of(args[1])
@@ -113,23 +113,23 @@ def list_keys(surveyor: Surveyor, row: Row, args: list[bytes], database: int, re
 
 
 def list_borrowed(
-    surveyor: Surveyor, copies: StoreKeyspace, row: Row, args: list[bytes], database: int, resp: int
+    surveyor: Surveyor, copies: StoreKeyspace, spec: CommandSpec, args: list[bytes], database: int, resp: int
 ) -> bytes:
     """Like `list_keys`, for a script on the borrower's `copies`. SCAN has one step."""
     store = surveyor.store
     if store.capabilities.is_remote or surveyor.lender is None:
         raise CommandError(_ON_SERVER)
     if not all([replica_set.is_ready for replica_set in surveyor.table.replica_sets]):
-        if (tagged := tagged_key(surveyor.table.ring.partitioner, row, args)) is not None:
+        if (tagged := tagged_key(surveyor.table.ring.partitioner, spec, args)) is not None:
             copies.reach.failure = LISTS + tagged
         raise CommandError(ON_BORROWER)
     if not _are_others_settled(surveyor, surveyor.table.of_key(surveyor.lender.post.journal)):
         copies.reach.failure = TOO_EARLY
         raise CommandError(_NOT_NOW)
     pattern = wanted = None
-    if row.name == "keys":
+    if spec.name == "keys":
         pattern = pattern_argument(args[1])
-    elif row.name == "scan":
+    elif spec.name == "scan":
         keyspace_commands.place_of(args[1])
         pattern, _, wanted = keyspace_commands.scan_options(args[2:])
     matches = compile_glob(b"*" if pattern is None else pattern)
@@ -147,9 +147,9 @@ def list_borrowed(
             copies.call(PROBE, [PROBE.name.encode(), name], copies.resp, None)
             kinds[name] = copies.kind(name)
     names = [name for name, kind in kinds.items() if kind and wanted in (None, kind.encode())]
-    if row.name == "dbsize":
+    if spec.name == "dbsize":
         return integer(len(names))
-    if row.name == "randomkey":
+    if spec.name == "randomkey":
         return bulk(key_of(sorted(names)[copies.rng.randrange(len(names))])) if names else NULL[resp]
     keys = bulk_array([*map(key_of, names)])
-    return keys if row.name == "keys" else array([bulk(b"0"), keys])
+    return keys if spec.name == "keys" else array([bulk(b"0"), keys])

@@ -21,8 +21,8 @@ from trio_dynomite.commands.dump.modules import may_be_module_type
 from trio_dynomite.commands.numeric import integer_argument, parse_int64
 from trio_dynomite.commands.patterns import literal_prefix, pattern_argument
 from trio_dynomite.commands.refusals import CLUSTER_DISABLED, SYNTAX
-from trio_dynomite.commands.row import Row
 from trio_dynomite.commands.scan_options import cursor_argument
+from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.coordinator.all_keys.places import FINE_BITS, PLACE_BITS, cursor_position, position_cursor
 from trio_dynomite.coordinator.all_keys.walk import (
     SLOTS_A_SLICE,
@@ -54,12 +54,12 @@ _CLUSTER_CURSOR = re.compile(rb"0|%b([0-9]+)" % re.escape(_CLUSTER_PREFIX))
 _NO_LIST = replies.error("ERR this cluster's storage cannot list its keys (memcached, or a plain cache)")
 
 
-def submit(walker: Walker, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+def submit(walker: Walker, spec: CommandSpec, args: list[bytes], caller: Caller) -> bytes | None:
     """Start the walk of a command."""
-    if not walker.surveyor.store.capabilities.is_scannable and row.name not in _FLUSHES:
+    if not walker.surveyor.store.capabilities.is_scannable and spec.name not in _FLUSHES:
         return _NO_LIST
     try:
-        return _COMMANDS[row.name](walker, args, caller)
+        return _COMMANDS[spec.name](walker, args, caller)
     except CommandError as refusal:
         return replies.error(str(refusal))
 

@@ -24,7 +24,7 @@ from attrs import define, field
 
 from trio_dynomite.cluster.replication.batch import nothing_done
 from trio_dynomite.commands.keyspace import BLOCKED, Keyspace
-from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.commands.streams.read_options import parse
 from trio_dynomite.commands.streams.reads import has_new_entries, is_drained, resolve_ids
 from trio_dynomite.commands.table import find, lookup
@@ -170,12 +170,12 @@ class Blocked(Request):
 
     def start(self) -> bytes | None:
         """Try all key waits in the order of the keys. Return the reply, or None if it comes later."""
-        if self.row.name == "xreadgroup" and len(self.key_waits) > 1:
+        if self.spec.name == "xreadgroup" and len(self.key_waits) > 1:
             self.is_checking = True
             check_groups(self.blocking.router, self.args, (self.read_level, self.write_level), self._checked)
-        elif self.row.name == "xread" and reads_everywhere(self.blocking.router, self):
+        elif self.spec.name == "xread" and reads_everywhere(self.blocking.router, self):
             self.is_checking = True  # a primary that finds nothing asks nobody
-            compare(self.blocking.router, self.row.keys(self.args), self.read_level, self._checked)
+            compare(self.blocking.router, self.spec.keys(self.args), self.read_level, self._checked)
         self._go_on()
         if self.reply is None:
             self.place = self.owner.block()
@@ -202,7 +202,7 @@ class Blocked(Request):
     def call(self, key_wait: KeyWait) -> None:
         """Try a key wait whose keys were written. A pop tries the keys before them first."""
         if not self.is_expired and key_wait in self.key_waits:
-            earlier = [] if self.row.name in STREAMS else self.key_waits[: self.key_waits.index(key_wait)]
+            earlier = [] if self.spec.name in STREAMS else self.key_waits[: self.key_waits.index(key_wait)]
             self._make_due(*earlier, key_wait)
             if self.move is not None:
                 self.move.is_due = self.move.has_waited = True
@@ -245,13 +245,13 @@ class Blocked(Request):
         for key_wait in self.key_waits if self.is_expired else ():
             if reason := self._why_unsure(key_wait):
                 self.blocking.groups.counters.refused += 1
-                return nothing_done(reason) if self.row.write else error(f"NOREPLICAS {reason}")
+                return nothing_done(reason) if self.spec.write else error(f"NOREPLICAS {reason}")
         return self.null
 
     def _why_unsure(self, key_wait: KeyWait) -> str | None:
         """Nobody may have looked at its keys. If its queue has no quorum, they may be written elsewhere."""
-        replica_set, level = key_wait.replica_set, self.write_level if self.row.write else self.read_level
-        reason = (replica_set.write_shortfall if self.row.write else replica_set.read_shortfall)[level]
+        replica_set, level = key_wait.replica_set, self.write_level if self.spec.write else self.read_level
+        reason = (replica_set.write_shortfall if self.spec.write else replica_set.read_shortfall)[level]
         if not (key_wait.was_tried or any([one.reply for one in self.key_waits])):
             return reason or "no primary became ready in time"
         return reason if level and (key_wait.entry or key_wait.peer) and not replica_set.may_recover else None
@@ -281,8 +281,8 @@ class Blocked(Request):
         if self.move is not None and self.move.is_due:
             self.executed = self.is_checking = True
             self.move.attempt(self.blocking.router, self, self._moved)
-        elif key_wait.replica_set.may_block(self.write_level if self.row.write else self.read_level):
-            if self.blocking.when_usable(self.row.keys(key_wait.args), partial(self._unpark, key_wait)):
+        elif key_wait.replica_set.may_block(self.write_level if self.spec.write else self.read_level):
+            if self.blocking.when_usable(self.spec.keys(key_wait.args), partial(self._unpark, key_wait)):
                 self._attempt_here(key_wait)
             else:
                 self._note_parked(key_wait)
@@ -318,7 +318,7 @@ class Blocked(Request):
         self._running, self.is_trying = key_wait, True
         try:
             reply = blocking.run(
-                self.row, key_wait.args, key_wait.replica_set, self, is_queued=key_wait.entry is not None
+                self.spec, key_wait.args, key_wait.replica_set, self, is_queued=key_wait.entry is not None
             )
         finally:
             self.is_trying = False
@@ -327,11 +327,11 @@ class Blocked(Request):
         if key_wait.entry is not None and reply is BLOCKED:
             blocking.release(key_wait.entry)
         elif reply is BLOCKED:
-            key_wait.args = blocking.resolved(self.row, key_wait.args)
+            key_wait.args = blocking.resolved(self.spec, key_wait.args)
             key_wait.number = key_wait.number or blocking.room.next_number()
-            keys = self.row.keys(key_wait.args)
+            keys = self.spec.keys(key_wait.args)
             call = partial(self._called_here, key_wait)
-            key_wait.entry = QueueEntry(key_wait.number, keys, call, _group_of(self.row, key_wait.args))
+            key_wait.entry = QueueEntry(key_wait.number, keys, call, _group_of(self.spec, key_wait.args))
             blocking.enqueue(key_wait.entry)
         else:
             self._replied(key_wait, reply)
@@ -371,7 +371,7 @@ class Blocked(Request):
     def _failed(self, key_wait: KeyWait, failure: Failure) -> None:
         """Try again later, unless the command may have taken something."""
         key_wait.peer, key_wait.is_asking = None, False
-        self.ending = final_reply(failure, is_write=self.row.write) or self.ending
+        self.ending = final_reply(failure, is_write=self.spec.write) or self.ending
         self.park(key_wait)
         if not self._is_awaited(key_wait):
             self._given_up.add(key_wait)
@@ -382,7 +382,7 @@ class Blocked(Request):
         if self.move is not None and not is_error(reply):  # its source has elements
             self.move.is_due = True
             self._make_due(key_wait)
-        elif self.row.name in STREAMS and len(self.key_waits) > 1 and not is_error(reply):
+        elif self.spec.name in STREAMS and len(self.key_waits) > 1 and not is_error(reply):
             key_wait.reply = reply
             self._replica_sets = {one.replica_set for one in self.key_waits if one.reply is None}
             self._leave(key_wait)
@@ -418,14 +418,14 @@ class Blocked(Request):
             return
         read = [key_wait.reply for key_wait in self.key_waits if key_wait.reply is not None]
         # A group does not deliver entries twice, so they count more than a later error that is certain.
-        if read and (not is_error(reply) or (self.row.write and not reply.startswith(b"-UNKNOWN"))):
-            reply = joined(self.row.keys(self.args), read, self.resp) or reply
+        if read and (not is_error(reply) or (self.spec.write and not reply.startswith(b"-UNKNOWN"))):
+            reply = joined(self.spec.keys(self.args), read, self.resp) or reply
         self.reply = reply
         self._leave_all()
         self.blocking.forget(self)
         if self.place is not None:
             self.place.done(reply)
-        elif self.is_gone and (request := to_put_back(self.row, self.args, reply)) is not None:
+        elif self.is_gone and (request := to_put_back(self.spec, self.args, reply)) is not None:
             ask(self.blocking.router, lookup(request), request, (self.read_level, self.write_level), NOBODY)
 
     def _leave_all(self) -> None:
@@ -451,15 +451,15 @@ class Blocked(Request):
                 self.key_wait(key_wait.args, was_tried=key_wait.was_tried)
             else:
                 self.key_waits.append(key_wait)
-        if len(self.key_waits) > 1 and self.row.name in MOVES:
+        if len(self.key_waits) > 1 and self.spec.name in MOVES:
             self.finish(CROSS_SLOT)
 
     def key_wait(self, args: list[bytes], *, was_tried: bool = False) -> None:
         """Wait for the keys of `args`, each at its replica set."""
-        if self.row.name in MOVES and self.blocking.is_for_borrower(self.row, args, self):
-            self.move, self.row = Move(self.row, args), AWAIT
+        if self.spec.name in MOVES and self.blocking.is_for_borrower(self.spec, args, self):
+            self.move, self.spec = Move(self.spec, args), AWAIT
             self.args = args = [AWAIT.name.encode(), args[1]]
-        parts = split(self.blocking.router, self.row, args)
+        parts = split(self.blocking.router, self.spec, args)
         for replica_set, part in parts:
             self.key_waits.append(KeyWait(replica_set, part, self.blocking.next_token(), was_tried=was_tried))
             self._replica_sets.add(replica_set)
@@ -476,26 +476,26 @@ class Blocked(Request):
         self._go_on()
 
 
-def _has_only_other_types(keyspace: Keyspace, row: Row, args: list[bytes]) -> bool:
+def _has_only_other_types(keyspace: Keyspace, spec: CommandSpec, args: list[bytes]) -> bool:
     """Whether a key has got another type, and no key has something to take. The command waits on then."""
-    wanted = _TYPES.get(row.name[:2])
-    if wanted is None or row.name == "xreadgroup":
+    wanted = _TYPES.get(spec.name[:2])
+    if wanted is None or spec.name == "xreadgroup":
         return False  # a reader of a group hears that its stream has gone, however it went
-    keys = row.keys(args)[:1] if row.name in MOVES else row.keys(args)
+    keys = spec.keys(args)[:1] if spec.name in MOVES else spec.keys(args)
     kinds = {keyspace.kind(key) for key in keys}
     if kinds <= {None, wanted}:
         return False
-    return not (has_new_entries(keyspace, args) if row.name == "xread" else wanted in kinds)
+    return not (has_new_entries(keyspace, args) if spec.name == "xread" else wanted in kinds)
 
 
-def _group_of(row: Row, args: list[bytes]) -> bytes | None:
-    return parse(args).group if row.name == "xreadgroup" else None
+def _group_of(spec: CommandSpec, args: list[bytes]) -> bytes | None:
+    return parse(args).group if spec.name == "xreadgroup" else None
 
 
-def replica_sets_of(router: Router, row: Row, args: list[bytes]) -> dict[ReplicaSet, list[bytes]]:
+def replica_sets_of(router: Router, spec: CommandSpec, args: list[bytes]) -> dict[ReplicaSet, list[bytes]]:
     """Return the replica sets of a command's keys, with the keys of each."""
     replica_sets: dict[ReplicaSet, list[bytes]] = {}
-    for key in row.keys(args):
+    for key in spec.keys(args):
         replica_sets.setdefault(router.table.of_key(key), []).append(key)
     return replica_sets
 
@@ -515,7 +515,7 @@ class Blocking:
     call_again: Callable[[list[bytes], int], None] = field(init=False)
     """Has the commands behind a number in the queues of these keys called."""
     when_free: Callable[[list[bytes], Callable[[], None]], bool] = lambda keys, then: True
-    is_for_borrower: Callable[[Row, list[bytes], Caller], bool] = lambda row, args, caller: False
+    is_for_borrower: Callable[[CommandSpec, list[bytes], Caller], bool] = lambda spec, args, caller: False
     """As in `loans/recalls.py` and `loans/spanning.py`."""
     room: WaitingRoom = field(factory=WaitingRoom)
     blocked: dict[object, Blocked] = field(factory=dict)
@@ -566,47 +566,53 @@ class Blocking:
         return self.when_free(keys, then) and self.store.when_here(keys, then, uses)
 
     def run(
-        self, row: Row, args: list[bytes], replica_set: ReplicaSet, caller: Caller, *, is_queued: bool
+        self,
+        spec: CommandSpec,
+        args: list[bytes],
+        replica_set: ReplicaSet,
+        caller: Caller,
+        *,
+        is_queued: bool,
     ) -> bytes | None:
         """Try a command; this node is the primary. Return BLOCKED if there is nothing to take."""
-        if is_queued and _has_only_other_types(self.router.keyspace, row, args):
+        if is_queued and _has_only_other_types(self.router.keyspace, spec, args):
             return BLOCKED  # it must not run: its error could wait for a quorum, and would be final then
         with self.router.executor.blocking():
-            if row.write or not caller.read_level or replica_set.read_shortfall[caller.read_level]:
-                return self.router.submit_to(replica_set, row, args, caller)
-            reply = self.router.executor.read(row, args, caller.resp, replica_set)
+            if spec.write or not caller.read_level or replica_set.read_shortfall[caller.read_level]:
+                return self.router.submit_to(replica_set, spec, args, caller)
+            reply = self.router.executor.read(spec, args, caller.resp, replica_set)
         if isinstance(reply, bytes) and (reply is BLOCKED or is_error(reply)):
             return reply
         # There is something to read: a quorum must stand for it, as for any other read.
-        return self.router.submit_to(replica_set, row, args, caller)
+        return self.router.submit_to(replica_set, spec, args, caller)
 
-    def resolved(self, row: Row, args: list[bytes]) -> list[bytes]:
+    def resolved(self, spec: CommandSpec, args: list[bytes]) -> list[bytes]:
         """Return the arguments for the next attempt. "From now on" becomes the id of this moment."""
-        return resolve_ids(self.router.keyspace, args) if row.name == "xread" else args
+        return resolve_ids(self.router.keyspace, args) if spec.name == "xread" else args
 
     # This node's clients
 
-    def submit(self, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+    def submit(self, spec: CommandSpec, args: list[bytes], caller: Caller) -> bytes | None:
         """Run a blocking command; let it wait if there is nothing to take."""
-        assert row.blocking is not None
-        replica_sets = replica_sets_of(self.router, row, args)
+        assert spec.blocking is not None
+        replica_sets = replica_sets_of(self.router, spec, args)
         if not replica_sets:
-            return self.router.executor.execute(row, args, caller.resp)
+            return self.router.executor.execute(spec, args, caller.resp)
         try:
-            timeout_s = row.blocking(args)
+            timeout_s = spec.blocking(args)
         except CommandError:
             # The handler refuses it, unless something else is wrong first. It reads no key before.
-            return self.router.submit_to(next(iter(replica_sets)), row, args, caller)
-        if len(replica_sets) > 1 and row.name in MOVES and not self.router.may_borrow:
+            return self.router.submit_to(next(iter(replica_sets)), spec, args, caller)
+        if len(replica_sets) > 1 and spec.name in MOVES and not self.router.may_borrow:
             return CROSS_SLOT
         if timeout_s < 0 and len(replica_sets) == 1:
-            return self.router.submit_to(next(iter(replica_sets)), row, args, caller)
-        if timeout_s < 0 and not row.write:
-            return self.router.submit_joint(row, args, caller, b"")
+            return self.router.submit_to(next(iter(replica_sets)), spec, args, caller)
+        if timeout_s < 0 and not spec.write:
+            return self.router.submit_joint(spec, args, caller, b"")
         levels = (caller.read_level, caller.write_level)
-        blocked = Blocked(row, args, *levels, caller.resp, NO_LANES, NOBODY, owner=caller, blocking=self)
+        blocked = Blocked(spec, args, *levels, caller.resp, NO_LANES, NOBODY, owner=caller, blocking=self)
         blocked.waits, timeout_s = timeout_s >= 0, max(timeout_s, 0)
-        if row.write and (timeout_s or not blocked.waits) and caller.lanes is not None:
+        if spec.write and (timeout_s or not blocked.waits) and caller.lanes is not None:
             blocked.until_ms = caller.lanes.until_ms + timeout_s * 1000
         blocked.key_wait(args)
         return self.start(blocked, timeout_s)
@@ -629,7 +635,7 @@ class Blocking:
         """Whether a client's command is blocked, and keeps no entries that a group has delivered to it."""
         blocked = self.blocked.get(owner)
         return blocked is not None and not (
-            blocked.row.write and any([one.reply for one in blocked.key_waits])
+            blocked.spec.write and any([one.reply for one in blocked.key_waits])
         )
 
     def is_new(self, owner: Caller, on_waiting: Callable[[], None]) -> bool:
@@ -715,11 +721,11 @@ class Blocking:
 
     def _on_block(self, acceptor: Acceptor, call: Block, answer: Callable[[Any], None]) -> None:
         token, number, args, until_ms = call.waiter_id, call.number, call.args, call.until_ms
-        row = INTERNAL.get(args[0]) or find(args)
-        assert row is not None
-        keys = row.keys(args)
+        spec = INTERNAL.get(args[0]) or find(args)
+        assert spec is not None
+        keys = spec.keys(args)
         replica_set = self.router.table.of_key(keys[0])
-        level = call.write_level if row.write else call.read_level
+        level = call.write_level if spec.write else call.read_level
         may_run = replica_set.may_block(level) and (until_ms is None or until_ms > self.turn.steady_ms)
         again = partial(self._on_block, acceptor, call, answer)
         if acceptor.is_closed or (may_run and not self.when_usable(keys, again, uses_of([args]))):
@@ -730,14 +736,14 @@ class Blocking:
             return
         # The reply is None if this node is no longer primary for the keys.
         options = (call.read_level, call.write_level, call.resp)
-        attempt = Request(row, args, *options, None, ReplyTo(answer))
-        reply = self.run(row, args, replica_set, attempt, is_queued=bool(number))
+        attempt = Request(spec, args, *options, None, ReplyTo(answer))
+        reply = self.run(spec, args, replica_set, attempt, is_queued=bool(number))
         if reply is BLOCKED:
             number = number or self.room.next_number()
-            entry = QueueEntry(number, keys, partial(self._call, acceptor, token), _group_of(row, args))
+            entry = QueueEntry(number, keys, partial(self._call, acceptor, token), _group_of(spec, args))
             self._of_peers[acceptor, token] = entry
             self.enqueue(entry)
-            answer(Queued(entry.number, self.resolved(row, args)))
+            answer(Queued(entry.number, self.resolved(spec, args)))
         elif reply is not None:
             answer(reply)
         if was_held is not None:

@@ -17,7 +17,7 @@ from trio_dynomite.coordinator.requests.request import ReplyTo, Request
 from trio_dynomite.protocol.replies import NULL, NULL_ARRAY, is_error
 
 if TYPE_CHECKING:
-    from trio_dynomite.commands.row import Row
+    from trio_dynomite.commands.spec import CommandSpec
     from trio_dynomite.coordinator.requests.router import Router
 
 _FROM_LIST = b"*2\r\n+list\r\n"
@@ -28,7 +28,7 @@ _FROM_LIST = b"*2\r\n+list\r\n"
 class Move:
     """The command that a blocked client has sent."""
 
-    row: Row
+    spec: CommandSpec
     args: list[bytes]
     is_due: bool = True
     """Whether to try it at the borrower next."""
@@ -57,10 +57,10 @@ class Move:
         def end(reply: bytes) -> None:
             then(None if reply in (NULL[blocked.resp], NULL_ARRAY[blocked.resp]) else reply)
 
-        def submit(row: Row, args: list[bytes], on_reply: Callable[[bytes], None]) -> None:
-            attempt = Request.of(blocked, row, args, ReplyTo(on_reply))
-            if (reply := router.submit_joint(row, args, attempt, b"")) is not None:
+        def submit(spec: CommandSpec, args: list[bytes], on_reply: Callable[[bytes], None]) -> None:
+            attempt = Request.of(blocked, spec, args, ReplyTo(on_reply))
+            if (reply := router.submit_joint(spec, args, attempt, b"")) is not None:
                 on_reply(reply)
 
         self.is_due = False
-        submit(self.row, self.args, replied)
+        submit(self.spec, self.args, replied)

@@ -19,7 +19,7 @@ from trio_dynomite.protocol.arrays import elements
 from trio_dynomite.protocol.replies import NULL_ARRAY, array, bulk, error, is_error, mapping
 
 if TYPE_CHECKING:
-    from trio_dynomite.commands.row import Row
+    from trio_dynomite.commands.spec import CommandSpec
     from trio_dynomite.coordinator.requests.router import Router
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
     from trio_dynomite.model import Level
@@ -32,16 +32,16 @@ _COUNTED = frozenset(["blmpop", "bzmpop"])
 """Commands with a timeout, the number of keys, the keys, and options."""
 
 
-def split(router: Router, row: Row, args: list[bytes]) -> list[tuple[ReplicaSet, list[bytes]]]:
+def split(router: Router, spec: CommandSpec, args: list[bytes]) -> list[tuple[ReplicaSet, list[bytes]]]:
     """Return the parts of a command, each with its replica set, in the order in which they must be tried."""
-    keys, of_key = row.keys(args), router.table.of_key
+    keys, of_key = spec.keys(args), router.table.of_key
     runs = [(replica_set, list(run)) for replica_set, run in groupby(keys, of_key)]
-    if len(runs) == 1 or row.name in MOVES:
+    if len(runs) == 1 or spec.name in MOVES:
         return [(replica_set, args) for replica_set, _ in runs]
-    if row.name in _COUNTED:
+    if spec.name in _COUNTED:
         options = args[3 + len(keys) :]
         return [(replica_set, [*args[:2], b"%d" % len(run), *run, *options]) for replica_set, run in runs]
-    if row.name not in STREAMS:
+    if spec.name not in STREAMS:
         return [(replica_set, [args[0], *run, args[-1]]) for replica_set, run in runs]
     streams: dict[ReplicaSet, dict[int, bytes]] = {}
     for at, key in enumerate(keys):

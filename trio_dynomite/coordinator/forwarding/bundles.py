@@ -21,7 +21,7 @@ from attrs import define, field
 from trio_dynomite.cluster.links.link import LATE, RequestOptions
 from trio_dynomite.cluster.links.packed import raw
 from trio_dynomite.coordinator.forwarding.group import REFUSED, Failure, Group
-from trio_dynomite.coordinator.forwarding.parts import Replies, Whole, row_of, run_each
+from trio_dynomite.coordinator.forwarding.parts import Replies, Whole, run_each, spec_of
 from trio_dynomite.coordinator.requests.internal_commands import PROBE
 from trio_dynomite.coordinator.requests.request import Request
 from trio_dynomite.errors import UnreadableError
@@ -129,14 +129,14 @@ class Ran:
         elif replica_set.batch.effects:
             replica_set.batch.waiting.append((need, self, b""))
         else:
-            keys = [key for args in self.requests[: len(self.replies)] for key in row_of(args).keys(args)]
+            keys = [key for args in self.requests[: len(self.replies)] for key in spec_of(args).keys(args)]
             self.bundles.confirm(replica_set, self.options, keys, self)
 
     def done(self, reply: bytes) -> None:
         """Deliver the replies: the level is reached, or `reply` is the error."""
         if reply:
             both = zip(self.requests, self.replies, strict=False)
-            self.replies = [reply if row_of(args).write else earlier for args, earlier in both]
+            self.replies = [reply if spec_of(args).write else earlier for args, earlier in both]
         self.deliver(self.replies)
 
 

@@ -17,9 +17,9 @@ from trio_dynomite.cluster.bootstrap.initial_sync import InitialSync
 from trio_dynomite.cluster.links.link import NO_LANE, LanePlace
 from trio_dynomite.cluster.liveness.peer import Liveness, Peer
 from trio_dynomite.cluster.replication.batch import nothing_done
-from trio_dynomite.commands.row import Row, Spread
+from trio_dynomite.commands.spec import CommandSpec, Routing
 from trio_dynomite.coordinator.forwarding.group import REFUSED, Failure, Group, NotRun, Unknown, final_reply
-from trio_dynomite.coordinator.forwarding.parts import Member, Part, Whole, row_of
+from trio_dynomite.coordinator.forwarding.parts import Member, Part, Whole, spec_of
 from trio_dynomite.coordinator.requests import primary_reads
 from trio_dynomite.coordinator.requests.internal_commands import for_primary, may_change, only_reads
 from trio_dynomite.coordinator.requests.lanes import NO_LANES, Lane, Lanes
@@ -89,12 +89,12 @@ class Forward(Request):
             return not lane.under_way and self._run_in_new_ring(lane)
         if lane.under_way and lane.peer is not None:
             peer = lane.peer
-            may_follow = lane.follows(replica_set.primary if self.row.write else peer)
-            if may_follow and (self.row.write or replica_set.knows(peer)):
+            may_follow = lane.follows(replica_set.primary if self.spec.write else peer)
+            if may_follow and (self.spec.write or replica_set.knows(peer)):
                 self._send(lane, peer)
                 return True
             return False
-        if replica_set.is_ready if self.row.write else replica_set.serves:
+        if replica_set.is_ready if self.spec.write else replica_set.serves:
             return self._run(NO_LANES)
         return not lane.under_way and self._go_elsewhere(lane)
 
@@ -106,7 +106,7 @@ class Forward(Request):
                     one.done(None)  # type: ignore[arg-type]
             return True
         self.replica_set.use()
-        if self.row.write:
+        if self.spec.write:
             target = self._primary()
         elif self._refused_by is not None and self._is_nearly_late:
             target = None  # it would only replace the refusal by a timeout
@@ -119,7 +119,7 @@ class Forward(Request):
             self.forwarder.parking.wait(lane)
             return False
         self.forwarder.counters.refused += 1
-        self.done(refusal(self.replica_set, self.row, self))
+        self.done(refusal(self.replica_set, self.spec, self))
         return True
 
     @property
@@ -147,7 +147,7 @@ class Forward(Request):
         if self.order > lane.alone_until:
             return self._run(lane.client)
         lane.sent(None)
-        alone = Request.of(self, self.row, self.args, _Alone(lane, self.wait()))
+        alone = Request.of(self, self.spec, self.args, _Alone(lane, self.wait()))
         alone.lanes = Lanes(is_remote=lane.client.is_remote)
         alone.lanes.stays = lane.client.stays
         run_late(router.keyspace.clock, alone.waiter, lambda: router.submit_alone(alone))
@@ -167,9 +167,9 @@ class Forward(Request):
         """Submit it like the first time, since its keys may have other replica sets now.
 
         A part of a split request keeps its replica set while that is valid."""
-        if self.row.spread is Spread.KEY or self.replica_set.is_retired:
-            return self.forwarder.router.submit(self.row, self.args, self)
-        return self.forwarder.router.submit_to(self.replica_set, self.row, self.args, self)
+        if self.spec.routing is Routing.KEY or self.replica_set.is_retired:
+            return self.forwarder.router.submit(self.spec, self.args, self)
+        return self.forwarder.router.submit_to(self.replica_set, self.spec, self.args, self)
 
     def keep_place(self) -> None:
         """Let the later requests of its lane wait while it is held."""
@@ -185,7 +185,7 @@ class Forward(Request):
     def _go_on(self) -> None:
         if self.lane is not None:
             self.lane.came_back(self)
-        elif self.row.write and self.forwarder.turn.mono_s >= self.deadline_s:
+        elif self.spec.write and self.forwarder.turn.mono_s >= self.deadline_s:
             self.done(None)  # type: ignore[arg-type]  # its client's node may have reported UNKNOWN
         else:
             run_late(self.forwarder.router.keyspace.clock, self, self._submit)
@@ -203,9 +203,9 @@ class Forward(Request):
     # With another node
 
     def _send(self, lane: Lane, peer: Peer) -> None:
-        forwarder, writes = self.forwarder, self.row.write
+        forwarder, writes = self.forwarder, self.spec.write
         if not writes and self.replica_set.is_replica and not self.replica_set.serves:
-            forwarder.on_read_elsewhere(self.row, self.args)
+            forwarder.on_read_elsewhere(self.spec, self.args)
         self.is_ordered, place = writes or lane.under_way > 0, NO_LANE
         if self.is_ordered:
             lane.is_held = lane.is_held or peer in self.tried
@@ -222,7 +222,7 @@ class Forward(Request):
     def _failed(self, failure: Failure) -> None:
         is_last = self.lane is not None and self.order == self.lane.client.count
         self._refused_by = self._group.peer if self._group is not None and failure is REFUSED else None
-        self._group, reply = None, _final_reply(failure, self.row, self.args, is_last=is_last)
+        self._group, reply = None, _final_reply(failure, self.spec, self.args, is_last=is_last)
         if reply is not None:
             self.done(reply)
         elif self.is_waiting and self.lane is not None:
@@ -233,7 +233,7 @@ class Forward(Request):
         if self._group is not None:
             self._group.expire()
         elif self.is_waiting and not self._renews():
-            writes = may_change(self.row)
+            writes = may_change(self.spec)
             if reason := self._why_unserved(writes=writes):
                 self.done(nothing_done(reason) if writes else error(f"NOREPLICAS {reason}"))
             elif self._refused_by is not None and not writes:
@@ -271,7 +271,7 @@ class Forward(Request):
         While the script keeps a link from opening, it gets as many as it needs."""
         deadlines, turn, primary = self.forwarder.deadlines, self.forwarder.turn, self.replica_set.primary
         # It waits for storage.
-        runs_here = self.replica_set.is_primary if self.row.write else self.replica_set.serves
+        runs_here = self.replica_set.is_primary if self.spec.write else self.replica_set.serves
         busy_s = max(deadlines.scripts.busy_s if runs_here else -inf, primary.busy_s if primary else -inf)
         if (
             not self._is_last
@@ -318,35 +318,47 @@ class Forwarder:
     """This node's, which reads prefer."""
     run_as: Callable[[Waiter, Callable[[], None]], None]
     """Runs a request that was held, and reports its writes as those of its client."""
-    on_read_elsewhere: Callable[[Row, list[bytes]], None]
+    on_read_elsewhere: Callable[[CommandSpec, list[bytes]], None]
     """Called with a read that another replica answers, although this node has a copy."""
     initial_sync: InitialSync
     _lanes: int = 0
     """The last number that was given to a lane."""
 
     def submit(
-        self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller, *, blocks: bool = False
+        self,
+        replica_set: ReplicaSet,
+        spec: CommandSpec,
+        args: list[bytes],
+        caller: Caller,
+        *,
+        blocks: bool = False,
     ) -> bytes | None:
         """Forward a request or let it wait. Return an error immediately if neither is possible.
 
         `blocks`: the caller sends nothing more before it has the reply."""
-        if not row.write and caller.lanes and caller.lanes.is_watching:
-            if primary_reads.compares_first(self.router, row, args, caller):
-                primary_reads.submit(self.router, row, args, caller, partial(self.router.submit, row, args))
+        if not spec.write and caller.lanes and caller.lanes.is_watching:
+            if primary_reads.compares_first(self.router, spec, args, caller):
+                primary_reads.submit(self.router, spec, args, caller, partial(self.router.submit, spec, args))
                 return None
-            return self.router.submit_to(replica_set, *for_primary(row, args), caller)
+            return self.router.submit_to(replica_set, *for_primary(spec, args), caller)
         if (
             caller.lanes is not None
             and not may_wait(replica_set)
-            and (replica_set.primary is None if row.write else not replica_set.readers())
+            and (replica_set.primary is None if spec.write else not replica_set.readers())
         ):
             self.counters.refused += 1
-            return refusal(replica_set, row, caller)
-        self.wait(replica_set, row, args, caller, blocks=blocks)
+            return refusal(replica_set, spec, caller)
+        self.wait(replica_set, spec, args, caller, blocks=blocks)
         return None
 
     def wait(
-        self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller, *, blocks: bool = False
+        self,
+        replica_set: ReplicaSet,
+        spec: CommandSpec,
+        args: list[bytes],
+        caller: Caller,
+        *,
+        blocks: bool = False,
     ) -> None:
         """Queue a request until a node can serve it. Requests of other nodes are returned undone."""
         if isinstance(caller, Forward) and caller.args is args and caller.lane is not None:
@@ -354,21 +366,27 @@ class Forwarder:
         elif caller.lanes is None:
             caller.wait().done(None)  # type: ignore[arg-type]
         else:
-            request = self._request_of(replica_set, row, args, caller, blocks=blocks)
+            request = self._request_of(replica_set, spec, args, caller, blocks=blocks)
             assert request.lane is not None
             request.lane.add(request)
 
     def until_agreed(
-        self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller
+        self, replica_set: ReplicaSet, spec: CommandSpec, args: list[bytes], caller: Caller
     ) -> bytes | None:
         """Queue a request until the replicas agree on a new ring. Return an error if too many wait."""
         full = over_limit(self.load, caller)
         if full is None:
-            self.wait(replica_set, row, args, caller)
+            self.wait(replica_set, spec, args, caller)
         return full
 
     def hold(
-        self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller, *, goes_first: bool
+        self,
+        replica_set: ReplicaSet,
+        spec: CommandSpec,
+        args: list[bytes],
+        caller: Caller,
+        *,
+        goes_first: bool,
     ) -> Forward:
         """Make a request wait on this node until `resume`: for a disk, a storage server, a lent key, other
         replicas or a long value. Then it is submitted again.
@@ -377,22 +395,22 @@ class Forwarder:
         if isinstance(caller, Forward) and caller.args is args:
             request = caller
         else:
-            request = self._request_of(replica_set, row, args, caller, blocks=not row.has_one_key)
+            request = self._request_of(replica_set, spec, args, caller, blocks=not spec.has_one_key)
         if (lane := request.lane) is not None:
             if goes_first:
                 lane.waits_here += (request,)
-            if row.write:
+            if spec.write:
                 request.keep_place()
         return request
 
     def _request_of(
-        self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller, *, blocks: bool
+        self, replica_set: ReplicaSet, spec: CommandSpec, args: list[bytes], caller: Caller, *, blocks: bool
     ) -> Forward:
-        blocks |= row.more_keys is not None  # it may go on to the borrower, where no lane keeps its place
+        blocks |= spec.more_keys is not None  # it may go on to the borrower, where no lane keeps its place
         # The primary takes such a module's read for a plain one, and would let later writes overtake it.
-        blocks |= row.is_module and row.write and only_reads(row, args)
-        waiter = caller.block() if blocks else caller.wait(None if row.write else replica_set)
-        request = Forward.of(caller, row, args, waiter, replica_set=replica_set, forwarder=self)
+        blocks |= spec.is_module and spec.write and only_reads(spec, args)
+        waiter = caller.block() if blocks else caller.wait(None if spec.write else replica_set)
+        request = Forward.of(caller, spec, args, waiter, replica_set=replica_set, forwarder=self)
         request.deadline_s = self.deadlines.within(request.until_ms, self.turn, request.deadline_s)
         if request.deadline_s and caller.lanes is not None and caller.lanes.is_remote:
             request.deadline_s -= (request.deadline_s - self.turn.mono_s) * _FOR_THE_ANSWER
@@ -430,13 +448,13 @@ class Forwarder:
         apart = Part(whole, at)
         options = (*options_of(client), lane.client)
         for number, args in enumerate(requests):
-            row = row_of(args)
-            reply = _final_reply(failure, row, args, is_last=order + number == lane.client.count)
+            spec = spec_of(args)
+            reply = _final_reply(failure, spec, args, is_last=order + number == lane.client.count)
             apart.replies.append(reply or b"")
             if reply is None:
                 apart.missing += 1
                 request = Forward(
-                    row,
+                    spec,
                     args,
                     *options,
                     Member(apart, number, args),
@@ -444,17 +462,17 @@ class Forwarder:
                     forwarder=self,
                 )
                 request.deadline_s, request.order, request.lane = deadline_s, order + number, lane
-                request.until_ms = lane.client.until_ms if row.write else inf
+                request.until_ms = lane.client.until_ms if spec.write else inf
                 request.begin(self.load, self.deadlines, self.turn.mono_s)
                 lane.put(request)
         return apart
 
 
-def _final_reply(failure: Failure, row: Row, args: list[bytes], *, is_last: bool) -> bytes | None:
+def _final_reply(failure: Failure, spec: CommandSpec, args: list[bytes], *, is_last: bool) -> bytes | None:
     """As `final_reply`. A read that was sent like a write is sent again only if it `is_last` of its client's
     requests: later writes have not waited for it."""
-    if not (may_change(row) and isinstance(failure, Unknown) and only_reads(row, args)):
-        return final_reply(failure, is_write=may_change(row))
+    if not (may_change(spec) and isinstance(failure, Unknown) and only_reads(spec, args)):
+        return final_reply(failure, is_write=may_change(spec))
     return final_reply(failure, is_write=False) if is_last else error(f"TIMEOUT {failure.reason}")
 
 
@@ -469,9 +487,9 @@ def may_wait(replica_set: ReplicaSet) -> bool:
     )
 
 
-def refusal(replica_set: ReplicaSet, row: Row, caller: Caller) -> bytes:
+def refusal(replica_set: ReplicaSet, spec: CommandSpec, caller: Caller) -> bytes:
     """Return the error for a request that no node can serve."""
-    if row.write:
+    if spec.write:
         return nothing_done(
             replica_set.write_shortfall[caller.write_level] or "no replica can become primary"
         )

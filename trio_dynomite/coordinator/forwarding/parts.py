@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, ClassVar, Protocol
 from attrs import define, field
 
 from trio_dynomite.cluster.replication.batch import Batch, nothing_done
-from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.commands.table import QUICK, find, lookup
 from trio_dynomite.coordinator.requests.internal_commands import INTERNAL
 from trio_dynomite.coordinator.requests.lanes import Lanes
@@ -26,28 +26,28 @@ if TYPE_CHECKING:
 Replies = Sequence[bytes]
 
 
-def row_of(args: list[bytes]) -> Row:
-    """Return the row of a request in a group."""
-    row = QUICK.get(args[0]) or INTERNAL.get(args[0]) or find(args)
-    assert row is not None
-    return row
+def spec_of(args: list[bytes]) -> CommandSpec:
+    """Return the spec of a request in a group."""
+    spec = QUICK.get(args[0]) or INTERNAL.get(args[0]) or find(args)
+    assert spec is not None
+    return spec
 
 
 def keys_here(router: Router, args: list[bytes], database: int = 0) -> list[bytes]:
     """Return the names of those keys of any request that it would read or write on this node."""
     try:
-        row = INTERNAL.get(args[0]) or lookup(args)
-        names = [name_of(database, key) for key in row.keys(args)] if database else row.keys(args)
+        spec = INTERNAL.get(args[0]) or lookup(args)
+        names = [name_of(database, key) for key in spec.keys(args)] if database else spec.keys(args)
     except (CommandError, IndexError):
         return []  # it is refused when it runs
     of_key = router.table.of_key
-    return [name for name in names if (of_key(name).is_ready if row.write else of_key(name).serves)]
+    return [name for name in names if (of_key(name).is_ready if spec.write else of_key(name).serves)]
 
 
 def undone(args: list[bytes], reason: str) -> bytes:
     """Return the error for a request that was not run anywhere."""
-    row = INTERNAL.get(args[0]) or find(args)
-    is_read = row is not None and not row.write
+    spec = INTERNAL.get(args[0]) or find(args)
+    is_read = spec is not None and not spec.write
     return error(f"TIMEOUT {reason}, and no replica has answered") if is_read else nothing_done(reason)
 
 
@@ -121,22 +121,27 @@ class Here(Part):
         self.replies, self.missing = [b""] * count, self.missing + 1
         return take
 
-    def run(self, router: Router, replica_set: ReplicaSet, row: Row, args: list[bytes]) -> None:
+    def run(self, router: Router, replica_set: ReplicaSet, spec: CommandSpec, args: list[bytes]) -> None:
         """Run the next request. `replica_set` is that of its first key."""
         self._args = args
-        if row.has_one_key:
-            if (reply := router.submit_to(replica_set, row, args, self)) is not None:  # type: ignore[arg-type]
+        if spec.has_one_key:
+            if (reply := router.submit_to(replica_set, spec, args, self)) is not None:  # type: ignore[arg-type]
                 self.replies.append(reply)
         else:
-            self.run_apart(router, row, args)
+            self.run_apart(router, spec, args)
 
     def run_apart(
-        self, router: Router, row: Row, args: list[bytes], lanes: Lanes | None = None, until_s: float = 0.0
+        self,
+        router: Router,
+        spec: CommandSpec,
+        args: list[bytes],
+        lanes: Lanes | None = None,
+        until_s: float = 0.0,
     ) -> None:
         """Run the next request, which may wait in `lanes`, and is answered in its own time."""
         self._args, options = args, (self.read_level, self.write_level, self.resp)
-        request = Request(row, args, *options, lanes, self.wait(), deadline_s=until_s)
-        if (reply := router.submit(row, args, request)) is not None:
+        request = Request(spec, args, *options, lanes, self.wait(), deadline_s=until_s)
+        if (reply := router.submit(spec, args, request)) is not None:
             request.waiter.done(reply)
 
     def ran(self) -> None:
@@ -181,8 +186,8 @@ def run_each(
     lanes = Lanes()
     apart = Part(whole, at, replies=[b""] * len(requests), missing=len(requests) + 1)
     for number, args in enumerate(requests):
-        request = Request(row_of(args), args, *options, lanes, Member(apart, number, args))
-        reply = router.submit(request.row, args, request)
+        request = Request(spec_of(args), args, *options, lanes, Member(apart, number, args))
+        reply = router.submit(request.spec, args, request)
         if reply is not None:
             apart.have(number, reply)
     return apart
@@ -190,5 +195,5 @@ def run_each(
 
 def replica_set_of(router: Router, args: list[bytes]) -> ReplicaSet:
     """Return the replica set of a request's first key."""
-    row = row_of(args)
-    return router.table.locate(args[row.first] if row.has_one_key else row.keys(args)[0])
+    spec = spec_of(args)
+    return router.table.locate(args[spec.first] if spec.has_one_key else spec.keys(args)[0])

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Protocol
 from attrs import define, field
 
 from trio_dynomite.cluster.replication.batch import Waiter
-from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.commands.table import QUICK
 from trio_dynomite.coordinator.forwarding.group import Failure, Group, NotRun
 from trio_dynomite.coordinator.forwarding.parts import Here, Replies
@@ -39,7 +39,7 @@ class Client(Caller, Protocol):
     def unanswered(self) -> Unanswered:
         """Its writes without a reply."""
 
-    def with_name(self, row: Row, args: list[bytes]) -> list[bytes]:
+    def with_name(self, spec: CommandSpec, args: list[bytes]) -> list[bytes]:
         """Return the arguments with the key's name in the client's database."""
 
 
@@ -128,34 +128,34 @@ class Away:
         apart.ready()
 
 
-def divide(forwarder: Forwarder, client: Client, commands: Sequence[list[bytes]]) -> Sequence[Row]:
+def divide(forwarder: Forwarder, client: Client, commands: Sequence[list[bytes]]) -> Sequence[CommandSpec]:
     """Run or forward a client's next requests together, as many as possible.
 
-    Return their rows; none if the first request must go by itself."""
+    Return their specs; none if the first request must go by itself."""
     lanes, unanswered, locate = client.lanes, client.unanswered, forwarder.router.table.locate
     if lanes.former or not forwarder.load.has_room:
         return ()
     pipeline: Pipeline | None = None
     parts: dict[ReplicaSet, Here | Away] = {}
-    done: list[Row] = []
+    done: list[CommandSpec] = []
     lent = forwarder.router.keyspace.store.watched.lent
     for args in commands:
-        row = QUICK.get(args[0])
-        if row is None or not row.takes(len(args)):
+        spec = QUICK.get(args[0])
+        if spec is None or not spec.takes(len(args)):
             break
-        named = client.with_name(row, args)
-        replica_set = locate(named[row.first])
-        if row.announces and unanswered.hold(row.announces, replica_set):
+        named = client.with_name(spec, args)
+        replica_set = locate(named[spec.first])
+        if spec.announces and unanswered.hold(spec.announces, replica_set):
             break
-        if named[row.first] in lent or (row.waits_if is not None and row.waits_if(args)):
+        if named[spec.first] in lent or (spec.waits_if is not None and spec.waits_if(args)):
             break  # it waits in its lane
         part = parts.get(replica_set)
         if part is None:
-            goes_away = row.write and replica_set.is_away
+            goes_away = spec.write and replica_set.is_away
             if not (
                 _may_go(replica_set, lanes)
                 if goes_away
-                else _may_run(forwarder.router, replica_set, lanes, row, client)
+                else _may_run(forwarder.router, replica_set, lanes, spec, client)
             ):
                 break
             if len(parts) == PARTS_MAX:
@@ -168,19 +168,19 @@ def divide(forwarder: Forwarder, client: Client, commands: Sequence[list[bytes]]
             else:
                 part = Here(pipeline, at, *options_of(client))
             parts[replica_set] = part
-        elif type(part) is Here and not _may_run(forwarder.router, replica_set, lanes, row, client):
+        elif type(part) is Here and not _may_run(forwarder.router, replica_set, lanes, spec, client):
             break
-        elif type(part) is Away and not row.write and client.read_level:
+        elif type(part) is Away and not spec.write and client.read_level:
             break  # it takes its time, and what is written after it must not be seen by it
         assert pipeline is not None
         if type(part) is Away:
             part.requests.append(named)
         else:
-            part.run(forwarder.router, replica_set, row, named)  # type: ignore[union-attr]
-        if row.write:
-            unanswered.add(row.write_kind, replica_set)
+            part.run(forwarder.router, replica_set, spec, named)  # type: ignore[union-attr]
+        if spec.write:
+            unanswered.add(spec.write_kind, replica_set)
         pipeline.order.append(part.at)
-        done.append(row)
+        done.append(spec)
     for part in parts.values():
         if type(part) is Away:
             part.send()
@@ -198,12 +198,14 @@ def _may_go(replica_set: ReplicaSet, lanes: Lanes) -> bool:
     return lane is None or not lane.is_busy or (not lane.waiting and lane.follows(replica_set.primary))
 
 
-def _may_run(router: Router, replica_set: ReplicaSet, lanes: Lanes, row: Row, client: Client) -> bool:
+def _may_run(
+    router: Router, replica_set: ReplicaSet, lanes: Lanes, spec: CommandSpec, client: Client
+) -> bool:
     """Whether a request may run here and be answered from this copy."""
     if router.keyspace.store.capabilities.is_remote:
         return False  # the records have to be fetched first
     if lanes.is_watching or (replica_set in lanes and lanes.hold(replica_set)):
         return False
-    if row.write:
+    if spec.write:
         return replica_set.is_ready and replica_set.acks[client.write_level] >= 0
     return replica_set.serves and not client.read_level

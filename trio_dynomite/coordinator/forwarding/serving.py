@@ -17,7 +17,7 @@ from trio_dynomite.coordinator.forwarding.parts import (
     Replies,
     keys_here,
     replica_set_of,
-    row_of,
+    spec_of,
     undone,
 )
 from trio_dynomite.coordinator.requests.internal_commands import INTERNAL, uses_of
@@ -158,18 +158,20 @@ class Serving:
         if peer is None or (peer.has_same_ring and self.turn.mono_s >= peer.rings_changed_s + _OVERTAKEN_S):
             return False
         options = (group.read_level, group.write_level, group.resp, None)
-        rows = [(INTERNAL.get(args[0]) or find(args), args) for args in group.requests]
-        return any([self.router.may_span(Request(row, args, *options, NOBODY)) for row, args in rows if row])
+        specs = [(INTERNAL.get(args[0]) or find(args), args) for args in group.requests]
+        return any(
+            [self.router.may_span(Request(spec, args, *options, NOBODY)) for spec, args in specs if spec]
+        )
 
     def _lanes_for(self, answer: Served, args: list[bytes]) -> Lanes | None:
         """Return the lanes of a group's next request. If it must wait here, so must the later ones."""
-        router, row = self.router, QUICK.get(args[0]) or INTERNAL.get(args[0]) or find(args)
-        if answer.lanes is None and row is not None:
-            keys = row.keys(args) if router.keyspace.store.watched.lent else []
-            may_wait = bool(keys) and (row.more_keys is not None or not router.are_free(keys))
+        router, spec = self.router, QUICK.get(args[0]) or INTERNAL.get(args[0]) or find(args)
+        if answer.lanes is None and spec is not None:
+            keys = spec.keys(args) if router.keyspace.store.watched.lent else []
+            may_wait = bool(keys) and (spec.more_keys is not None or not router.are_free(keys))
             is_lent = may_wait and router.table.of_key(keys[0]).is_ready
-            is_long = row.waits_if is not None and row.waits_if(args)
-            if is_lent or is_long or router.backend.may_hold(row, args):
+            is_long = spec.waits_if is not None and spec.waits_if(args)
+            if is_lent or is_long or router.backend.may_hold(spec, args):
                 answer.lanes = _lanes_of(answer.acceptor, answer.lane, stays=True)
         return answer.lanes
 
@@ -181,8 +183,8 @@ class Serving:
         until_s: float = 0.0,
     ) -> None:
         """Submit one command of a peer."""
-        row = INTERNAL.get(args[0]) or find(args)
-        if row is None:
+        spec = INTERNAL.get(args[0]) or find(args)
+        if spec is None:
             answer.done(error(f"ERR unknown command '{quoted(args[0])}' on {self.name}"))
             return
         if answer.acceptor.is_full:
@@ -190,10 +192,10 @@ class Serving:
             answer.done(_OVERLOADED)
             return
         before = self.router.keyspace.clock.last
-        if row.write and row.blocking is None:
+        if spec.write and spec.blocking is None:
             answer.acceptor.writing.add(answer)
-        request = Request(row, args, *options, answer, deadline_s=until_s)
-        reply = self.router.submit(row, args, request)
+        request = Request(spec, args, *options, answer, deadline_s=until_s)
+        reply = self.router.submit(spec, args, request)
         answer.made(before)
         if reply is not None:
             answer.done(reply)
@@ -207,7 +209,7 @@ class Serving:
         first = requests.first() if is_packed else requests[0]
         replica_set = replica_set_of(self.router, first)
         bundles = self.bundles() if is_packed and answer.lanes is None else None
-        if not row_of(first).write:
+        if not spec_of(first).write:
             return (
                 bundles is not None
                 and replica_set.serves
@@ -229,9 +231,9 @@ class Serving:
             ran.promise(here.follow(len(ran.replies)))
         for args in requests[len(here.replies) :]:
             if (lanes := self._lanes_for(answer, args)) is not None or is_apart:
-                here.run_apart(self.router, row_of(args), args, lanes, answer.until_s)
+                here.run_apart(self.router, spec_of(args), args, lanes, answer.until_s)
             else:
-                here.run(self.router, replica_set_of(self.router, args), row_of(args), args)
+                here.run(self.router, replica_set_of(self.router, args), spec_of(args), args)
         answer.made(before)
         here.ran()
         return True

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
-from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.coordinator.requests.internal_commands import TRANSACTION, needs_memory
 from trio_dynomite.data.databases import is_hidden
 from trio_dynomite.data.record import is_live
@@ -56,11 +56,11 @@ _SURCHARGE = 220
 """About the bytes that a string takes more without the native core."""
 
 
-def refusal_when_full(row: Row, args: list[bytes]) -> bytes | None:
+def refusal_when_full(spec: CommandSpec, args: list[bytes]) -> bytes | None:
     """Return the error for a write that needs memory."""
-    if not needs_memory(row, args):
+    if not needs_memory(spec, args):
         return None
-    return _ABORTED if row is TRANSACTION else _REFUSED
+    return _ABORTED if spec is TRANSACTION else _REFUSED
 
 
 @define(eq=False)
@@ -238,7 +238,7 @@ class Eviction:
         if self._to_free > 0:
             self.turn.soon(self._slice)
 
-    def refusal(self, row: Row, args: list[bytes]) -> bytes | None:
+    def refusal(self, spec: CommandSpec, args: list[bytes]) -> bytes | None:
         """Make room for a write. Return an error if it needs memory and nothing can be evicted."""
         self._stuck_at = -1
         if self._excess <= 0:
@@ -251,7 +251,7 @@ class Eviction:
         if self._expects_room:
             return None
         self._stuck_at, self.was_full = self.evicted, True
-        return refusal_when_full(row, args)
+        return refusal_when_full(spec, args)
 
     @property
     def _expects_room(self) -> bool:

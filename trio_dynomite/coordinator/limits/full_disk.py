@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING
 
 from attrs import define
 
-from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.coordinator.requests.internal_commands import (
     OWNED,
     PROBE,
@@ -150,20 +150,20 @@ class FullDisk:
         self.behind_bytes += size
         return self.behind_bytes <= BEHIND_MAX
 
-    def refusal(self, row: Row, args: list[bytes]) -> bytes | None:
+    def refusal(self, spec: CommandSpec, args: list[bytes]) -> bytes | None:
         """Return the error for a write that cannot be stored; None if it can."""
         store = self.roster.store
-        if row is TRY:
-            row, args = inner_of(args[1:])
+        if spec is TRY:
+            spec, args = inner_of(args[1:])
         if store.health.failure is None:
             if store.health.shortage is not None:
-                refusal = self._too_large(row, args, store.health.shortage)
+                refusal = self._too_large(spec, args, store.health.shortage)
             else:
-                refusal = self.eviction.refusal(row, args)
+                refusal = self.eviction.refusal(spec, args)
             self.counters.out_of_memory += refusal is not None
             return refusal
-        is_harmless = only_reads(row, args) and not store.is_unstored(row.keys(args))
-        if row is VERSIONS or row is OWNED or is_harmless:
+        is_harmless = only_reads(spec, args) and not store.is_unstored(spec.keys(args))
+        if spec is VERSIONS or spec is OWNED or is_harmless:
             return None
         self.refused += 1
         where = "" if store.capabilities.is_remote else " to its disk"
@@ -194,9 +194,9 @@ class FullDisk:
         self.counters.refused += 1
         return error(f"MISCONF {self.roster.node.name} cannot write{why}; nothing was done")
 
-    def _too_large(self, row: Row, args: list[bytes], shortage: str) -> bytes | None:
-        if not needs_memory(row, args):
+    def _too_large(self, spec: CommandSpec, args: list[bytes], shortage: str) -> bytes | None:
+        if not needs_memory(spec, args):
             return None
         self.refused += 1
         text = f"OOM command not allowed: {self.roster.node.name}: {shortage}"
-        return error(f"EXECABORT Transaction discarded because of: {text}" if row is TRANSACTION else text)
+        return error(f"EXECABORT Transaction discarded because of: {text}" if spec is TRANSACTION else text)

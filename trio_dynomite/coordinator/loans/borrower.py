@@ -44,7 +44,7 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.links.broadcast import Reply
     from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.cluster.replication.batch import Waiter
-    from trio_dynomite.commands.row import Row
+    from trio_dynomite.commands.spec import CommandSpec
     from trio_dynomite.coordinator.limits.full_disk import FullDisk
     from trio_dynomite.coordinator.limits.load import Load
     from trio_dynomite.coordinator.loans.messages import Post
@@ -274,10 +274,10 @@ class Borrower:
     def _replica_set(self) -> ReplicaSet:
         return self.post.table.of_key(self.post.journal)
 
-    def submit(self, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+    def submit(self, spec: CommandSpec, args: list[bytes], caller: Caller) -> bytes | None:
         """Queue a request in its wrapper `SPAN`, or send it to the borrower."""
         if not self._replica_set.is_primary:
-            return self.router.elsewhere(self._replica_set, row, args, caller)
+            return self.router.elsewhere(self._replica_set, spec, args, caller)
         inner, inner_args = inner_of(args[1:])
         keys = dict.fromkeys(inner.keys(inner_args))
         if len(keys) > KEYS_MAX:
@@ -286,7 +286,7 @@ class Borrower:
         if (refusal := over_limit(self.load, caller) or self._why_not(keys, level)) is not None:
             return refusal
         self._numbers += 1
-        job = Job.of(caller, row, args, caller.wait(), number=self._numbers, keys=keys, post=self.post)
+        job = Job.of(caller, spec, args, caller.wait(), number=self._numbers, keys=keys, post=self.post)
         job.name, job.after, origin, until_ms = args[1].split(b" ")
         job.origin, job.origin_until_ms = int(origin), float(until_ms)
         job.write_level, deadlines, turn = level, self.post.deadlines, self.router.turn
@@ -371,7 +371,7 @@ class Borrower:
                 one.answer(None)
             elif not one.may_move:
                 one.done(NOT_BORROWED)
-            elif one.is_waiting and (reply := self.submit(one.row, one.args, one)) is not None:
+            elif one.is_waiting and (reply := self.submit(one.spec, one.args, one)) is not None:
                 one.done(reply)
 
     def _still_waits(self, one: Job | Recalled) -> bool:
@@ -457,12 +457,12 @@ class Borrower:
             if refusal is not None:
                 job.done(refusal)
             return refusal is not None
-        row, args = inner_of(job.args[1:])
+        spec, args = inner_of(job.args[1:])
         eviction, is_full = self.disk.eviction, ledger.is_full(job.keys)
         if self.post.roster.store.health.failure is not None:
-            refusal = self.disk.refusal(row, args)
+            refusal = self.disk.refusal(spec, args)
         else:
-            refusal = refusal_when_full(row, args) if is_full else None
+            refusal = refusal_when_full(spec, args) if is_full else None
             self.disk.counters.out_of_memory += refusal is not None
         if refusal is not None:
             job.done(refusal)
@@ -478,7 +478,7 @@ class Borrower:
         eviction.lenders_are_full = is_full
         is_small, stand_ins = known < SAMPLE.start, job.stand_ins(ledger)
         run = ledger.copies.run(
-            (row, args), job.resp, job.draw, are_lent, look_ahead, wants_sample=is_small, stand_ins=stand_ins
+            (spec, args), job.resp, job.draw, are_lent, look_ahead, wants_sample=is_small, stand_ins=stand_ins
         )
         if run is None:
             run = self._run_at_earlier_time(ledger, job, known)

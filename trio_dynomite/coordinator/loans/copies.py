@@ -37,7 +37,7 @@ from trio_dynomite.storage.undo import Undo
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.replication.batch import Batch
-    from trio_dynomite.commands.row import Row
+    from trio_dynomite.commands.spec import CommandSpec
     from trio_dynomite.coordinator.loans.search import StandIns
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
     from trio_dynomite.protocol.calls import Copy
@@ -132,7 +132,7 @@ class Noting(Executor):
 
     def execute(
         self,
-        row: Row,
+        spec: CommandSpec,
         args: list[bytes],
         resp: int,
         replica_set: ReplicaSet | None = None,
@@ -140,12 +140,12 @@ class Noting(Executor):
     ) -> bytes:
         """As for any executor."""
         keyspace, used = self.keyspace, len(self.run.keys)
-        keys = [] if self._is_inner_script(row) else row.keys(args)
+        keys = [] if self._is_inner_script(spec) else spec.keys(args)
         if not (self.stand_ins and self.stand_ins.is_astray):
             self.run.keys.update(dict.fromkeys(keys))
         if keyspace.wants_events:
             self.overdue.update([key for key in keys if is_overdue(keyspace.store, key, keyspace.now_ms)])
-        reply = Executor.execute(self, row, args, resp, replica_set)
+        reply = Executor.execute(self, spec, args, resp, replica_set)
         return self.stand_ins.reply(args, keys, used, reply) if self.stand_ins and keys else reply
 
     def note_found(self, keys: list[bytes]) -> None:
@@ -297,7 +297,7 @@ class Copies:
 
     def run(
         self,
-        request: tuple[Row, list[bytes]],
+        request: tuple[CommandSpec, list[bytes]],
         resp: int,
         draw: Draw | None,
         are_lent: Callable[[Iterable[bytes]], bool],
@@ -309,7 +309,7 @@ class Copies:
         """Run a request. If it has lacked keys, call `on_trial`, undo it and return None.
 
         `on_trial` may call `foresee`. If it has listed a hash tag, undo it and return LISTS."""
-        row, args = request
+        spec, args = request
         keyspace, own = self._executor.keyspace, self.own.keyspace
         keyspace.scripts, keyspace.string_max, keyspace.on_event = own.scripts, own.string_max, own.on_event
         keyspace.wants_events, keyspace.event_classes = own.wants_events, own.event_classes
@@ -319,11 +319,11 @@ class Copies:
         self._store.on_new = partial(own.event, "new") if "n" in own.event_classes else None
         own.scripts.tried.clear()
         undo = Undo(keyspace)
-        undo.keep(row.keys(args))
+        undo.keep(spec.keys(args))
         keyspace.reach = reach = Reach(set())
         with nullcontext() if draw is None else self._repeating(draw, run):
             run.reply = self._execute(
-                row, args, resp, Watch(run, are_lent, wants_sample, stand_ins).is_futile, stand_ins
+                spec, args, resp, Watch(run, are_lent, wants_sample, stand_ins).is_futile, stand_ins
             )
         hits, misses, keyspace.hits, keyspace.misses = keyspace.hits, keyspace.misses, 0, 0
         if not are_lent(run.keys) or (stand_ins and stand_ins.depth is not None):
@@ -362,7 +362,7 @@ class Copies:
             keyspace.rng, keyspace.on_told, own.scripts.fixed_us = own.rng, lambda: None, 0
             own.scripts.start_random(own.rng.randrange(1 << 31))
 
-    def foresee(self, row: Row, args: list[bytes], resp: int) -> tuple[dict[bytes, None], bool]:
+    def foresee(self, spec: CommandSpec, args: list[bytes], resp: int) -> tuple[dict[bytes, None], bool]:
         """Return the keys that a request uses after the trial that is under way, and whether it was stopped
         because it took long. It is undone with that trial."""
         is_long = False
@@ -374,14 +374,14 @@ class Copies:
 
         keyspace = self._keyspace
         self._executor.run = run = Run()
-        keyspace.undo.keep(row.keys(args))
-        self._execute(row, args, resp, is_futile)
+        keyspace.undo.keep(spec.keys(args))
+        self._execute(spec, args, resp, is_futile)
         keyspace.hits = keyspace.misses = 0
         return run.keys, is_long
 
     def _execute(
         self,
-        row: Row,
+        spec: CommandSpec,
         args: list[bytes],
         resp: int,
         is_futile: Callable[[float], bool],
@@ -390,7 +390,7 @@ class Copies:
         scripts = self._keyspace.scripts
         scripts.is_futile, self._executor.stand_ins = is_futile, stand_ins
         try:
-            return self._executor.execute(row, args, resp, self.replica_set)
+            return self._executor.execute(spec, args, resp, self.replica_set)
         finally:
             scripts.is_futile = self._executor.stand_ins = None
 

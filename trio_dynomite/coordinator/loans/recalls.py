@@ -28,7 +28,7 @@ from trio_dynomite.storage.watched import Watched, count_down, count_up
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.liveness.peer import Peer
-    from trio_dynomite.commands.row import Row
+    from trio_dynomite.commands.spec import CommandSpec
     from trio_dynomite.coordinator.forwarding.forward import Forward, Forwarder
     from trio_dynomite.coordinator.loans.messages import Post
     from trio_dynomite.coordinator.requests.lanes import Lane
@@ -54,7 +54,7 @@ class Wait:
     def needs(self) -> list[bytes]:
         """Return its keys, and those of the next requests. Else each would need a recall of its own."""
         behind = () if self.lane is None else islice(self.lane.waiting, _AHEAD)
-        return self.keys + [key for one in behind if one.is_waiting for key in one.row.keys(one.args)]
+        return self.keys + [key for one in behind if one.is_waiting for key in one.spec.keys(one.args)]
 
 
 @define(eq=False)
@@ -118,9 +118,9 @@ class Recalls:
 
     # Commands
 
-    def holds(self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller) -> bool:
+    def holds(self, replica_set: ReplicaSet, spec: CommandSpec, args: list[bytes], caller: Caller) -> bool:
         """Whether a command that would run here now must wait. If so, its reply comes later."""
-        keys = row.all_keys(self.post.roster.keyspace, args)
+        keys = spec.all_keys(self.post.roster.keyspace, args)
         if self.are_free(keys):
             return False
         of_key = self.post.table.of_key
@@ -128,7 +128,7 @@ class Recalls:
         keys = [key for key in keys if of_key(key) is replica_set]
         if self.are_free(keys):
             return False
-        request = self.forwarder.hold(replica_set, row, args, caller, goes_first=replica_set.is_ready)
+        request = self.forwarder.hold(replica_set, spec, args, caller, goes_first=replica_set.is_ready)
         if replica_set.is_ready:
             self._wait(replica_set, keys, request.resume, request.lane)
         else:
@@ -136,10 +136,10 @@ class Recalls:
         return True
 
     def read_again(
-        self, replica_set: ReplicaSet, row: Row, args: list[bytes], keys: list[bytes], caller: Caller
+        self, replica_set: ReplicaSet, spec: CommandSpec, args: list[bytes], keys: list[bytes], caller: Caller
     ) -> None:
         """Repeat a quorum read of `keys` that has met a loan, which this node may not know."""
-        request = self.forwarder.hold(replica_set, row, args, caller, goes_first=False)
+        request = self.forwarder.hold(replica_set, spec, args, caller, goes_first=False)
         if replica_set.is_ready:
             self.recall(keys, request.resume)
         else:
@@ -155,7 +155,7 @@ class Recalls:
         if primary is None or not primary.is_open:
             again()
             return
-        forwarder.on_read_elsewhere(request.row, request.args)
+        forwarder.on_read_elsewhere(request.spec, request.args)
         group = Group(forwarder.groups, replica_set, primary, lambda replies: request.done(replies[0]), again)
         options = options_of(request)
         forwarder.groups.send_one(group, options, request.args, NO_LANE, request.deadline_s, writes=False)

@@ -23,7 +23,7 @@ from typing import TYPE_CHECKING
 from attrs import define, field
 
 from trio_dynomite.cluster.replication.batch import is_unknown, nothing_done
-from trio_dynomite.commands.row import Gather, Row, Spread
+from trio_dynomite.commands.spec import CommandSpec, Gather, Routing
 from trio_dynomite.coordinator.forwarding.forward import Forward
 from trio_dynomite.coordinator.loans.borrower import NOT_BORROWED
 from trio_dynomite.coordinator.multi_key import atomic
@@ -122,9 +122,9 @@ class Joint(Request):
         spanning, self.attempt = self.spanning, self.spanning.next_attempt()
         names = b"%b %b" % (self.attempt, after)
         if self.script:
-            row = TRY if self.row.write else TRY_READING
+            spec = TRY if self.spec.write else TRY_READING
             args = near(self.tag, self.args) if self.tag else self.args
-            reply = atomic.submit(spanning.router, row, [row.name.encode(), names, *args], self)
+            reply = atomic.submit(spanning.router, spec, [spec.name.encode(), names, *args], self)
         else:
             self.since_s, self.lanes = spanning.router.turn.mono_s, NO_LANES
             names += b" %d %.0f" % (spanning.roster.node.id, self.until_ms)
@@ -160,7 +160,7 @@ class Joint(Request):
             reply = reply if self.name else _CANNOT_LIST
         if reply.startswith((LISTS, BEHIND, STRAYED, BLOCKED_BY_LOAN)):
             if reply.startswith(LISTS):
-                self.tag = b"" if self.row.keys(self.args) else reply.removeprefix(LISTS)
+                self.tag = b"" if self.spec.keys(self.args) else reply.removeprefix(LISTS)
             elif reply != BEHIND:
                 if reply == STRAYED:
                     spanning.note_straying(self.script)
@@ -180,15 +180,15 @@ class Joint(Request):
                 spanning.parking.call(self.start_in_turn)
                 return
             counters.spanning += 1
-        if is_unknown(reply) and only_reads(self.row, self.args):
+        if is_unknown(reply) and only_reads(self.spec, self.args):
             reply = _LOST_READ
         self._finish(reply)
 
     def _finish(self, reply: bytes) -> None:
         self.reply, spanning, joints = reply, self.spanning, self.client.joints
-        if self.row.write and is_failure(reply):
+        if self.spec.write and is_failure(reply):
             for later in list(joints)[joints.index(self) + 1 :]:  # only scripts follow
-                if later.row.write and of_script(spanning.router, later.args):
+                if later.spec.write and of_script(spanning.router, later.args):
                     later.refusal = refusal_after(reply)
         joints.remove(self)
         if joints and joints[0].is_held:
@@ -229,64 +229,66 @@ class Spanning:
         """Whether quorum writes of several keys need the borrower even on one replica set."""
         return len(self.router.table.replica_sets[0].order) > RACKS
 
-    def is_for_borrower(self, row: Row, args: list[bytes], caller: Caller, script: bytes = b"") -> bool:
+    def is_for_borrower(
+        self, spec: CommandSpec, args: list[bytes], caller: Caller, script: bytes = b""
+    ) -> bool:
         """Whether the declared keys of a request call for the borrower."""
-        keys, level = row.keys(args), caller.write_level if row.write else caller.read_level
+        keys, level = spec.keys(args), caller.write_level if spec.write else caller.read_level
         replica_sets = atomic.replica_sets_of(self.router, keys)
         if (
             len(replica_sets) > 1
             or script == atomic.ANY_KEYS
-            or atomic.reads_more_keys(self.router, row, args)
+            or atomic.reads_more_keys(self.router, spec, args)
         ):
             # Gathering needs no majority, and is the only way to read what other datacenters have.
             is_gathered = not level or caller.read_level is Level.DC_EACH_SAFE_QUORUM
-            is_wanted = row.gather is Gather.NO or not is_gathered
+            is_wanted = spec.gather is Gather.NO or not is_gathered
         else:
-            is_joint = row.write and bool(script or (row.gather is Gather.NO and len(set(keys)) > 1))
+            is_joint = spec.write and bool(script or (spec.gather is Gather.NO and len(set(keys)) > 1))
             is_wanted = is_joint and bool(level) and self.is_wide
-        return is_wanted and not row.is_module
+        return is_wanted and not spec.is_module
 
-    def submit(self, row: Row, args: list[bytes], caller: Caller, script: bytes) -> bytes | None:
+    def submit(self, spec: CommandSpec, args: list[bytes], caller: Caller, script: bytes) -> bytes | None:
         """As `Router.submit_joint`."""
-        if row is SPAN:
-            return self.borrower.submit(row, args, caller)
-        if row is TRY or row is TRY_READING:
-            return atomic.submit(self.router, row, args, caller)
+        if spec is SPAN:
+            return self.borrower.submit(spec, args, caller)
+        if spec is TRY or spec is TRY_READING:
+            return atomic.submit(self.router, spec, args, caller)
         client = None if isinstance(caller, Request) else caller.lanes
-        if primary_reads.compares_first(self.router, row, args, caller, script):
-            run = partial(self._submit, row, args, script=script, client=client)
-            primary_reads.submit(self.router, row, args, caller, run)
+        if primary_reads.compares_first(self.router, spec, args, caller, script):
+            run = partial(self._submit, spec, args, script=script, client=client)
+            primary_reads.submit(self.router, spec, args, caller, run)
             return None
-        return self._submit(row, args, caller, script, client)
+        return self._submit(spec, args, caller, script, client)
 
     def may_span(self, request: Request) -> bool:
         """As in `Router`."""
-        row, args = request.row, request.args
-        if row.has_one_key or row.spread is not Spread.KEY or row.blocking is not None:
+        spec, args = request.spec, request.args
+        if spec.has_one_key or spec.routing is not Routing.KEY or spec.blocking is not None:
             return False
-        if row is SPAN or row is TRY or row is TRY_READING:
+        if spec is SPAN or spec is TRY or spec is TRY_READING:
             return False
-        script = scripts_of(self.router.keyspace, row, args)
-        return self.is_for_borrower(row, args, request, script) or (bool(script) and self.may_stray())
+        script = scripts_of(self.router.keyspace, spec, args)
+        return self.is_for_borrower(spec, args, request, script) or (bool(script) and self.may_stray())
 
     def submit_alone(self, request: Request) -> bytes | None:
         """As in `Router`."""
-        row, args = request.row, request.args
+        spec, args = request.spec, request.args
         if not self.may_span(request):
-            return self.router.submit(row, args, request)
+            return self.router.submit(spec, args, request)
         request.lanes = Lanes()
-        return self._submit(row, args, request, scripts_of(self.router.keyspace, row, args), request.lanes)
+        return self._submit(spec, args, request, scripts_of(self.router.keyspace, spec, args), request.lanes)
 
     def _submit(
-        self, row: Row, args: list[bytes], caller: Caller, script: bytes, client: Lanes | None
+        self, spec: CommandSpec, args: list[bytes], caller: Caller, script: bytes, client: Lanes | None
     ) -> bytes | None:
-        if self.is_for_borrower(row, args, caller, script) or self._chases_loans(row, args, caller):
+        if self.is_for_borrower(spec, args, caller, script) or self._chases_loans(spec, args, caller):
             lanes = Lanes() if client is None else client
-            joint = Joint.of(caller, row, args, NOBODY, spanning=self, client=lanes)
+            joint = Joint.of(caller, spec, args, NOBODY, spanning=self, client=lanes)
             return self._start(joint, caller, is_script=bool(script))
         if client is None or not (client.joints or (script and self.may_stray())):
-            return atomic.submit(self.router, row, args, caller)
-        joint, keys = Joint.of(caller, row, args, NOBODY, spanning=self, client=client), row.keys(args)
+            return atomic.submit(self.router, spec, args, caller)
+        joint, keys = Joint.of(caller, spec, args, NOBODY, spanning=self, client=client), spec.keys(args)
         # With and without hash tags, one script can behave differently.
         name = joint.name = hash((script, b"{" in key_of(next(iter(keys), b"")))) or 1
         joint.replica_set = self.router.table.of_key(keys[0]) if keys else None
@@ -294,16 +296,16 @@ class Spanning:
             joint.script = name
         return self._start(joint, caller, is_script=True)
 
-    def _chases_loans(self, row: Row, args: list[bytes], caller: Caller) -> bool:
+    def _chases_loans(self, spec: CommandSpec, args: list[bytes], caller: Caller) -> bool:
         """Whether a SORT has waited, and finds lent keys. Each recall of its source could bring new ones."""
         if not isinstance(caller, Forward) or caller.read_level is Level.DC_EACH_SAFE_QUORUM:
             return False
-        return leads_to_loan(self.router.keyspace, row, args)
+        return leads_to_loan(self.router.keyspace, spec, args)
 
-    def may_follow(self, client: Lanes, row: Row | None) -> bool:
+    def may_follow(self, client: Lanes, spec: CommandSpec | None) -> bool:
         """Whether a client may submit a command while it has `joints`."""
         has_room = len(client.joints) < _PIPELINED_MAX or bool(client.joints[-1].script)
-        return has_room and row is not None and row.name in RUNS_SCRIPTS
+        return has_room and spec is not None and spec.name in RUNS_SCRIPTS
 
     def are_at_borrower(self, client: Lanes, unanswered: int) -> bool:
         """Whether all of a client's `unanswered` requests are with the borrower. A script that follows them

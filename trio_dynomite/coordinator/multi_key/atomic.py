@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING
 
 from trio_dynomite.commands.keys.sort import lookups
 from trio_dynomite.commands.keys.sort_options import straying_option
-from trio_dynomite.commands.row import Gather as How
-from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.spec import CommandSpec
+from trio_dynomite.commands.spec import Gather as How
 from trio_dynomite.coordinator.multi_key import scatter
 from trio_dynomite.coordinator.multi_key.gather import Gather
 from trio_dynomite.coordinator.requests.internal_commands import (
@@ -45,23 +45,23 @@ ANY_KEYS = b"*"
 _NOT_LOCAL = "ERR Attempted to access a non local key in a cluster node"
 
 
-def submit(router: Router, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+def submit(router: Router, spec: CommandSpec, args: list[bytes], caller: Caller) -> bytes | None:
     """Route a command with several keys, or with keys in places of their own."""
-    replica_sets = replica_sets_of(router, row.keys(args))
-    if len(replica_sets) > 1 or reads_more_keys(router, row, args):
-        if row is TRY or row is TRY_READING:
+    replica_sets = replica_sets_of(router, spec.keys(args))
+    if len(replica_sets) > 1 or reads_more_keys(router, spec, args):
+        if spec is TRY or spec is TRY_READING:
             return STRAYED  # the ring has changed
-        if row.gather is How.NO:
+        if spec.gather is How.NO:
             return CROSS_SLOT
-        return Gather.start(router, row, args, caller)
+        return Gather.start(router, spec, args, caller)
     if not replica_sets:  # it has no keys, and may use none
-        return router.executor.execute(row, args, caller.resp)
-    return router.submit_to(replica_sets[0], row, args, caller)
+        return router.executor.execute(spec, args, caller.resp)
+    return router.submit_to(replica_sets[0], spec, args, caller)
 
 
-def reads_more_keys(router: Router, row: Row, args: list[bytes]) -> bool:
+def reads_more_keys(router: Router, spec: CommandSpec, args: list[bytes]) -> bool:
     """Whether the command may read further keys, not yet known, that may have other primaries."""
-    if row.more_keys is None or len(router.table.replica_sets) == 1:
+    if spec.more_keys is None or len(router.table.replica_sets) == 1:
         return False
     return straying_option(args, router.table.ring.partitioner.position) is not None
 
@@ -74,9 +74,9 @@ def replica_sets_of(router: Router, keys: list[bytes]) -> list[ReplicaSet]:
     return router.table.of_keys(keys)
 
 
-def may_touch(router: Router, row: Row, args: list[bytes]) -> str | None:
+def may_touch(router: Router, spec: CommandSpec, args: list[bytes]) -> str | None:
     """Return why a script that runs here may not call this command; None if it may."""
-    keys, reach = row.keys(args), router.keyspace.reach
+    keys, reach = spec.keys(args), router.keyspace.reach
     if reach is None:
         is_local = all([router.table.of_key(key) is router.executor.replica_set for key in keys])
     else:
@@ -84,14 +84,14 @@ def may_touch(router: Router, row: Row, args: list[bytes]) -> str | None:
         is_local = not keys or _are_beside(router, reach, keys)
     failure = STRAYED
     refusal = (
-        (_why_patterns_are_refused(router, row, args) or _why_not_here(router, keys))
+        (_why_patterns_are_refused(router, spec, args) or _why_not_here(router, keys))
         if is_local
         else _NOT_LOCAL
     )
-    if refusal is None and row.more_keys is not None and router.keyspace.store.capabilities.is_remote:
+    if refusal is None and spec.more_keys is not None and router.keyspace.store.capabilities.is_remote:
         refusal = _why_lookups_are_not_here(router, args)
     if refusal is None and (
-        (keys and not router.are_free(keys)) or leads_to_loan(router.keyspace, row, args)
+        (keys and not router.are_free(keys)) or leads_to_loan(router.keyspace, spec, args)
     ):
         refusal, failure = _NOT_LOCAL, BLOCKED_BY_LOAN
     if refusal is not None and reach is not None:
@@ -132,10 +132,10 @@ def _why_lookups_are_not_here(router: Router, args: list[bytes]) -> str | None:
     return None
 
 
-def _why_patterns_are_refused(router: Router, row: Row, args: list[bytes]) -> str | None:
+def _why_patterns_are_refused(router: Router, spec: CommandSpec, args: list[bytes]) -> str | None:
     """Return why SORT's patterns cannot be used in a script or transaction, whose keys must have one
     primary."""
-    if not reads_more_keys(router, row, args):
+    if not reads_more_keys(router, spec, args):
         return None
     # Without a borrower, a tag behind the star is accepted.
     position_of = router.table.ring.partitioner.position
@@ -161,30 +161,30 @@ def versions(router: Router, keys: list[bytes], caller: Caller) -> bytes | None:
 
 def submit_transaction(
     router: Router,
-    commands: list[tuple[Row | None, list[bytes] | bytes]],
+    commands: list[tuple[CommandSpec | None, list[bytes] | bytes]],
     watched: list[tuple[bytes, int]],
     caller: Caller,
 ) -> bytes | None:
     """Run commands without interruption on the primary of all their keys, if no watched key has changed.
 
-    An entry without a row is a reply that is known already."""
+    An entry without a spec is a reply that is known already."""
     if caller.lanes is not None:
         caller.lanes.is_watching = False
     keys = [key for key, _ in watched]
     requests: list[list[bytes] | bytes] = []
     scripts: dict[bytes, None] = {}
-    for row, args in commands:
+    for spec, args in commands:
         refusal = None
-        if row is not None and isinstance(args, list):
-            keys += row.keys(args)
-            scripts[queued_script_of(router.keyspace, row, args)] = None
-            refusal = _why_patterns_are_refused(router, row, args)
+        if spec is not None and isinstance(args, list):
+            keys += spec.keys(args)
+            scripts[queued_script_of(router.keyspace, spec, args)] = None
+            refusal = _why_patterns_are_refused(router, spec, args)
             if refusal is not None and router.may_borrow:
                 refusal, scripts[ANY_KEYS] = None, None
         requests.append(args if refusal is None else error(refusal))
     packed = pack_transaction(watched, requests)
     request = [TRANSACTION.name.encode(), packed, *dict.fromkeys(keys)]
-    if not keys and all(row is None for row, _ in commands):
+    if not keys and all(spec is None for spec, _ in commands):
         return array([args for _, args in commands if isinstance(args, bytes)])
     script = ANY_KEYS if ANY_KEYS in scripts else b"".join(scripts)
     return router.submit_joint(TRANSACTION, request, caller, script)

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 from attrs import define, field
 
 from trio_dynomite.cluster.replication.batch import nothing_done
-from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.coordinator.requests.internal_commands import OWNED, PROBE, RECORDS, unpack
 from trio_dynomite.coordinator.requests.lanes import NO_LANES
 from trio_dynomite.coordinator.requests.request import NOBODY, ReplyTo, Request, run_late
@@ -54,14 +54,14 @@ class Gather(Request):
     gives_up_s: float = inf
 
     @classmethod
-    def start(cls, router: Router, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+    def start(cls, router: Router, spec: CommandSpec, args: list[bytes], caller: Caller) -> bytes | None:
         """Fetch the missing keys, then run."""
-        keys = row.keys(args)
-        target = next(iter(row.own_keys(args)), None)
+        keys = spec.keys(args)
+        target = next(iter(spec.own_keys(args)), None)
         replica_set = None if target is None else router.table.of_key(target)
         if replica_set is not None and not replica_set.is_ready:
-            return router.elsewhere(replica_set, row, args, caller, blocks=True)
-        gather = cls.of(caller, row, args, NOBODY, router=router)
+            return router.elsewhere(replica_set, spec, args, caller, blocks=True)
+        gather = cls.of(caller, spec, args, NOBODY, router=router)
         gather.replica_set = replica_set
         if gather._is_complete(keys):
             return gather._run(caller)
@@ -91,7 +91,7 @@ class Gather(Request):
         router, key = self.router, self.args[1]
         if key in self.guests:
             return
-        if key not in self.row.keys(self.args)[1:]:
+        if key not in self.spec.keys(self.args)[1:]:
             self._ask(router.table.of_key(key), RECORDS, [key])
             return
         self.gives_up_s = min(self.gives_up_s, router.turn.mono_s + router.deadlines.request_timeout_s)
@@ -111,15 +111,15 @@ class Gather(Request):
             self.asked.add(key)
             groups.setdefault(self.router.table.of_key(key), []).append(key)
         for replica_set, some in groups.items():
-            row = (
+            spec = (
                 self._asking(replica_set)
                 if replica_set is self.replica_set or self.router.are_free(some)
                 else RECORDS
             )
-            if row is not None:
-                self._ask(replica_set, row, some)
+            if spec is not None:
+                self._ask(replica_set, spec, some)
 
-    def _asking(self, replica_set: ReplicaSet) -> Row | None:
+    def _asking(self, replica_set: ReplicaSet) -> CommandSpec | None:
         """Return the command that fetches the keys of `replica_set`; None: this node's copy is current."""
         if replica_set is self.replica_set:
             return None
@@ -132,13 +132,13 @@ class Gather(Request):
         # What is stored must know of its client's last writes: only a primary's copy surely does.
         return here if replica_set.is_ready else OWNED
 
-    def _ask(self, replica_set: ReplicaSet, row: Row, keys: list[bytes]) -> None:
-        args = [row.name.encode(), *keys]
-        fetched = ReplyTo(partial(self._fetched, keys, row is not PROBE))
+    def _ask(self, replica_set: ReplicaSet, spec: CommandSpec, keys: list[bytes]) -> None:
+        args = [spec.name.encode(), *keys]
+        fetched = ReplyTo(partial(self._fetched, keys, spec is not PROBE))
         levels = (self.read_level, self.write_level)
-        fetch = Request(row, args, *levels, 2, NO_LANES, fetched)
+        fetch = Request(spec, args, *levels, 2, NO_LANES, fetched)
         self.missing += 1
-        reply = self.router.submit_to(replica_set, row, args, fetch)
+        reply = self.router.submit_to(replica_set, spec, args, fetch)
         if reply is not None:
             fetched.done(reply)
 
@@ -153,7 +153,7 @@ class Gather(Request):
 
     def _led_to(self) -> list[bytes]:
         """Return the keys that the fetched keys lead to and that are missing."""
-        more_keys = self.row.more_keys
+        more_keys = self.spec.more_keys
         if more_keys is None or self.failure is not None:
             return []
         with Guests(self.router.keyspace, self.guests):
@@ -178,8 +178,8 @@ class Gather(Request):
             return nothing_done("the other keys came after the deadline of this connection")
         with Guests(router.keyspace, self.guests):
             if self.replica_set is None:
-                return router.executor.execute(self.row, self.args, self.resp)
-            return router.submit_to(self.replica_set, self.row, self.args, caller)
+                return router.executor.execute(self.spec, self.args, self.resp)
+            return router.submit_to(self.replica_set, self.spec, self.args, caller)
 
 
 @define

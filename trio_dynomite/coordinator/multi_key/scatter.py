@@ -13,7 +13,7 @@ from attrs import define, field
 
 from trio_dynomite.cluster.replication.batch import Waiter, is_undone, nothing_done, partly_done
 from trio_dynomite.commands.refusals import wrong_arity
-from trio_dynomite.commands.row import Row, Spread
+from trio_dynomite.commands.spec import CommandSpec, Routing
 from trio_dynomite.coordinator.requests import primary_reads
 from trio_dynomite.coordinator.requests.internal_commands import may_change
 from trio_dynomite.coordinator.requests.request import NOBODY, Request
@@ -46,7 +46,7 @@ class Part(Request):
 
     def block(self) -> Part:
         """Like `wait`. The caller's next write must not overtake a read that is held."""
-        return self.wait(None if self.row.write else self.replica_set)
+        return self.wait(None if self.spec.write else self.replica_set)
 
     def done(self, reply: bytes | None) -> None:
         """Take the reply."""
@@ -59,7 +59,7 @@ class Part(Request):
 class Scatter:
     """A command that runs in parts."""
 
-    row: Row
+    spec: CommandSpec
     caller: Caller
     parts: list[Part] = field(factory=list)
     missing: int = 0
@@ -76,14 +76,14 @@ class Scatter:
         """Join the replies. None: nothing was done, so the command may go elsewhere."""
         replies = [part.reply for part in self.parts if part.reply is not None]
         if len(replies) < len(self.parts):
-            if not self.row.write or not replies:
+            if not self.spec.write or not replies:
                 return None
             replies.append(nothing_done("the ring has changed meanwhile"))
-        if (failure := failure_of(replies, may_change(self.row))) is not None:
+        if (failure := failure_of(replies, may_change(self.spec))) is not None:
             return failure
-        if self.row.spread is Spread.SUM:
+        if self.spec.routing is Routing.SUM:
             return integer(sum([int(reply[1:-2]) for reply in replies]))
-        if self.row.spread is Spread.SCATTER:
+        if self.spec.routing is Routing.SCATTER:
             return OK
         return self._gathered()
 
@@ -106,26 +106,26 @@ def failure_of(replies: list[bytes], is_write: bool) -> bytes | None:
     )
 
 
-def submit(router: Router, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+def submit(router: Router, spec: CommandSpec, args: list[bytes], caller: Caller) -> bytes | None:
     """Split a command by the replica sets of its keys. With one replica set, it stays whole."""
-    if (len(args) - row.first) % row.step:
+    if (len(args) - spec.first) % spec.step:
         # Before it is split: the whole pairs of an MSET must not be written when one lacks its value.
-        return error(wrong_arity(row.name))
-    if primary_reads.compares_first(router, row, args, caller):
-        primary_reads.submit(router, row, args, caller, lambda request: submit(router, row, args, request))
+        return error(wrong_arity(spec.name))
+    if primary_reads.compares_first(router, spec, args, caller):
+        primary_reads.submit(router, spec, args, caller, lambda request: submit(router, spec, args, request))
         return None
-    groups = _group(router, row, args)
+    groups = _group(router, spec, args)
     if len(groups) == 1:
-        return router.submit_to(next(iter(groups)), row, args, caller)
-    if row.write and (reason := shortfall_of(groups, caller.write_level)) is not None:
+        return router.submit_to(next(iter(groups)), spec, args, caller)
+    if spec.write and (reason := shortfall_of(groups, caller.write_level)) is not None:
         return nothing_done(reason)
-    scatter = Scatter(row, caller, missing=len(groups))
+    scatter = Scatter(spec, caller, missing=len(groups))
     for replica_set, keys_at in groups.items():
-        some = _part_args(row, args, keys_at)
-        part = Part.of(caller, row, some, NOBODY, replica_set=replica_set, whole=scatter, keys_at=keys_at)
+        some = _part_args(spec, args, keys_at)
+        part = Part.of(caller, spec, some, NOBODY, replica_set=replica_set, whole=scatter, keys_at=keys_at)
         part.order = caller.order if isinstance(caller, Request) else 0
         scatter.parts.append(part)
-        reply = router.submit_to(replica_set, row, some, part)
+        reply = router.submit_to(replica_set, spec, some, part)
         if reply is not None:
             part.done(reply)
     if not scatter.missing and (joined := scatter.joined()) is not None:
@@ -143,18 +143,18 @@ def shortfall_of(replica_sets: Iterable[ReplicaSet], level: Level) -> str | None
     )
 
 
-def _group(router: Router, row: Row, args: list[bytes]) -> dict[ReplicaSet, list[int]]:
+def _group(router: Router, spec: CommandSpec, args: list[bytes]) -> dict[ReplicaSet, list[int]]:
     groups: dict[ReplicaSet, list[int]] = {}
     of_key = router.table.of_key
-    for at, key in enumerate(row.keys(args)):
+    for at, key in enumerate(spec.keys(args)):
         groups.setdefault(of_key(key), []).append(at)
     return groups
 
 
-def _part_args(row: Row, args: list[bytes], keys_at: list[int]) -> list[bytes]:
+def _part_args(spec: CommandSpec, args: list[bytes], keys_at: list[int]) -> list[bytes]:
     """Return the name and the arguments of the keys at these places (MSET: with their values)."""
     part = [args[0]]
     for at in keys_at:
-        start = row.first + at * row.step
-        part += args[start : start + row.step]
+        start = spec.first + at * spec.step
+        part += args[start : start + spec.step]
     return part

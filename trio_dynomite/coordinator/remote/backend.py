@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, TypeGuard
 
 from attrs import define, field
 
-from trio_dynomite.commands.row import Gather, Row
+from trio_dynomite.commands.spec import CommandSpec, Gather
 from trio_dynomite.coordinator.forwarding.forward import Forward
 from trio_dynomite.coordinator.remote import modules
 from trio_dynomite.coordinator.remote.cache_warmup import CacheWarmup
@@ -84,139 +84,155 @@ class ServerBackend(Backend):
         if self.eviction is not None:
             self.eviction.tick()
 
-    def submit(self, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+    def submit(self, spec: CommandSpec, args: list[bytes], caller: Caller) -> bytes | None:
         """Route a command. Commands of modules without keys go to this node's server."""
-        if row.is_module and not row.keys(args):
-            return modules.ask_here(self.coordinator, row, args, caller)
-        fetches_itself = row.blocking is not None or row.gather is not Gather.NO
-        if fetches_itself and (refusal := self.store.refusal(row.keys(args))) is not None:
+        if spec.is_module and not spec.keys(args):
+            return modules.ask_here(self.coordinator, spec, args, caller)
+        fetches_itself = spec.blocking is not None or spec.gather is not Gather.NO
+        if fetches_itself and (refusal := self.store.refusal(spec.keys(args))) is not None:
             return error(refusal)  # or the server would end the connection
-        return self.router.dispatch(row, args, caller)
+        return self.router.dispatch(spec, args, caller)
 
-    def may_hold(self, row: Row, args: list[bytes]) -> bool:
+    def may_hold(self, spec: CommandSpec, args: list[bytes]) -> bool:
         """As in `Backend`. A read of one key may be overtaken, except on that key."""
-        if (row.has_one_key and not row.write) or row is SPAN:
+        if (spec.has_one_key and not spec.write) or spec is SPAN:
             return False
-        keys = row.keys(args)
-        if row.more_keys is not None or self.store.missing(keys):
+        keys = spec.keys(args)
+        if spec.more_keys is not None or self.store.missing(keys):
             return True
         return self.warmup is not None and self.warmup.may_hold(keys)
 
-    def submit_to(self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+    def submit_to(
+        self, replica_set: ReplicaSet, spec: CommandSpec, args: list[bytes], caller: Caller
+    ) -> bytes | None:
         """Route a command to `replica_set`, after fetching the records that are missing."""
         coordinator, warmup = self.coordinator, self.warmup
-        if row.has_one_key and args[row.first] in self.store.cache.young and not (warmup and warmup.is_on):
-            return self.router.dispatch_to(replica_set, row, args, caller)  # most of all requests
-        if row.waits_if is not None and row.waits_if(args):
-            return coordinator.router.long_restores.submit(replica_set, row, args, caller)
-        is_held = (lanes := caller.lanes) and lanes.hold_command(replica_set, row)
-        is_here = replica_set.is_ready if row.write else replica_set.serves
+        if spec.has_one_key and args[spec.first] in self.store.cache.young and not (warmup and warmup.is_on):
+            return self.router.dispatch_to(replica_set, spec, args, caller)  # most of all requests
+        if spec.waits_if is not None and spec.waits_if(args):
+            return coordinator.router.long_restores.submit(replica_set, spec, args, caller)
+        is_held = (lanes := caller.lanes) and lanes.hold_command(replica_set, spec)
+        is_here = replica_set.is_ready if spec.write else replica_set.serves
         if is_held or not is_here:
-            if is_here and lanes and lanes.of(replica_set).waits_here and not row.is_module:
-                self._fetch_ahead(replica_set, row, args, caller)
-            return coordinator.router.elsewhere(replica_set, row, args, caller)
-        missing = [] if row.is_module else self._missing(row, args)
-        if not (missing or row.is_module):
-            return self._submit_cached(replica_set, row, args, caller)
+            if is_here and lanes and lanes.of(replica_set).waits_here and not spec.is_module:
+                self._fetch_ahead(replica_set, spec, args, caller)
+            return coordinator.router.elsewhere(replica_set, spec, args, caller)
+        missing = [] if spec.is_module else self._missing(spec, args)
+        if not (missing or spec.is_module):
+            return self._submit_cached(replica_set, spec, args, caller)
         if (
             coordinator.router.lent
             and (loans := coordinator.router.loans)
-            and loans.recalls.holds(replica_set, row, args, caller)
+            and loans.recalls.holds(replica_set, spec, args, caller)
         ):
             return None  # before the server can get it
-        if row.is_module:
+        if spec.is_module:
             return modules.run(
                 coordinator,
                 replica_set,
-                row,
+                spec,
                 args,
                 caller,
-                partial(self._fetch, replica_set, row, args, caller),
+                partial(self._fetch, replica_set, spec, args, caller),
             )
-        return self._submit_cold(replica_set, row, args, caller, missing)
+        return self._submit_cold(replica_set, spec, args, caller, missing)
 
-    def _fetch_ahead(self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller) -> None:
+    def _fetch_ahead(
+        self, replica_set: ReplicaSet, spec: CommandSpec, args: list[bytes], caller: Caller
+    ) -> None:
         """Fetch the keys of a request that waits for another. Otherwise, each would cost a round trip."""
-        store, keys = self.store, row.keys(args)
+        store, keys = self.store, spec.keys(args)
         ask: Callable[[], None] = (
-            partial(self.warmup.ask_ahead, replica_set, row, keys, caller) if self.warmup else lambda: None
+            partial(self.warmup.ask_ahead, replica_set, spec, keys, caller) if self.warmup else lambda: None
         )
         if not (missing := store.missing(keys)):
             ask()
-        elif store.refusal(missing) is None and not _may_pass(store, row, args, caller):
+        elif store.refusal(missing) is None and not _may_pass(store, spec, args, caller):
             store.fetch(missing, ask, is_ahead=True)
 
     def _submit_cached(
-        self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller
+        self, replica_set: ReplicaSet, spec: CommandSpec, args: list[bytes], caller: Caller
     ) -> bytes | None:
         """Handle a command whose records are in memory. A cold cache may have to ask other replicas."""
-        if not (self.warmup and self.warmup.is_on and self.warmup.holds(replica_set, row, args, caller)):
-            return self.router.dispatch_to(replica_set, row, args, caller)
-        request = self._hold(replica_set, row, args, caller)
+        if not (self.warmup and self.warmup.is_on and self.warmup.holds(replica_set, spec, args, caller)):
+            return self.router.dispatch_to(replica_set, spec, args, caller)
+        request = self._hold(replica_set, spec, args, caller)
         self.warmup.ask(replica_set, request, request.resume)
         return None
 
     def _submit_cold(
-        self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller, missing: list[bytes]
+        self,
+        replica_set: ReplicaSet,
+        spec: CommandSpec,
+        args: list[bytes],
+        caller: Caller,
+        missing: list[bytes],
     ) -> bytes | None:
         """Handle a command whose records are not all in memory."""
         coordinator, store = self.coordinator, self.store
         if (refusal := store.refusal(missing)) is not None:
             return error(refusal)
-        if row.name == "set" and len(args) == _PLAIN_SET and _may_overwrite(store, args[1]):
-            reply = self.router.dispatch_to(replica_set, row, args, caller)
+        if spec.name == "set" and len(args) == _PLAIN_SET and _may_overwrite(store, args[1]):
+            reply = self.router.dispatch_to(replica_set, spec, args, caller)
             store.overwritten(args[1])
             return reply
         if (full := over_limit(coordinator.load, caller)) is not None:
             return full
-        if _may_pass(store, row, args, caller):
-            read_through(coordinator, store, row, args, caller)
+        if _may_pass(store, spec, args, caller):
+            read_through(coordinator, store, spec, args, caller)
         else:
-            self._fetch(replica_set, row, args, caller, missing)
+            self._fetch(replica_set, spec, args, caller, missing)
         return None
 
-    def _missing(self, row: Row, args: list[bytes]) -> list[bytes]:
+    def _missing(self, spec: CommandSpec, args: list[bytes]) -> list[bytes]:
         """Return the keys that must be fetched next: the command's own, then those that they lead to."""
-        missing = self.store.missing(row.keys(args))
-        if missing or row.more_keys is None:
+        missing = self.store.missing(spec.keys(args))
+        if missing or spec.more_keys is None:
             return missing
         try:
-            return self.store.missing(row.more_keys(self.coordinator.keyspace, args))
+            return self.store.missing(spec.more_keys(self.coordinator.keyspace, args))
         except CommandError:
             return []  # which the command will say, too
 
     def _fetch(
-        self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller, missing: list[bytes]
+        self,
+        replica_set: ReplicaSet,
+        spec: CommandSpec,
+        args: list[bytes],
+        caller: Caller,
+        missing: list[bytes],
     ) -> None:
         """Submit a request again when the records of these keys are here."""
-        request, keys = self._hold(replica_set, row, args, caller), row.keys(args)
-        if row.more_keys is not None and not self.store.missing(keys):
-            keys = row.all_keys(self.coordinator.keyspace, args)
+        request, keys = self._hold(replica_set, spec, args, caller), spec.keys(args)
+        if spec.more_keys is not None and not self.store.missing(keys):
+            keys = spec.all_keys(self.coordinator.keyspace, args)
         self.store.fetch([*keys, *missing], request.resume)  # it keeps the others
 
-    def _hold(self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller) -> Forward:
-        goes_first = self._goes_first(row, args, caller)
-        request = self.coordinator.forwarder.hold(replica_set, row, args, caller, goes_first=goes_first)
-        if goes_first and row.has_one_key and not request.is_ordered:
+    def _hold(self, replica_set: ReplicaSet, spec: CommandSpec, args: list[bytes], caller: Caller) -> Forward:
+        goes_first = self._goes_first(spec, args, caller)
+        request = self.coordinator.forwarder.hold(replica_set, spec, args, caller, goes_first=goes_first)
+        if goes_first and spec.has_one_key and not request.is_ordered:
             request.keep_place()
         return request
 
-    def _goes_first(self, row: Row, args: list[bytes], caller: Caller) -> bool:
+    def _goes_first(self, spec: CommandSpec, args: list[bytes], caller: Caller) -> bool:
         """Whether later requests of its client must wait for a held one."""
-        if not row.has_one_key:
+        if not spec.has_one_key:
             return True
         # A request that has waited before is submitted without its lanes.
         lane = caller.lane if isinstance(caller, Forward) and caller.args is args else None
         lanes = caller.lanes if lane is None else lane.client
-        stays = row.write and lanes is not None and lanes.stays
-        return stays or self.coordinator.table.ring.partitioner.may_have_tag(args[row.first])
+        stays = spec.write and lanes is not None and lanes.stays
+        return stays or self.coordinator.table.ring.partitioner.may_have_tag(args[spec.first])
 
 
 def _may_overwrite(store: RemoteStore, key: bytes) -> TypeGuard[ListedStore]:
     return isinstance(store, ListedStore) and store.may_overwrite(key)
 
 
-def _may_pass(store: RemoteStore, row: Row, args: list[bytes], caller: Caller) -> TypeGuard[ListedStore]:
+def _may_pass(
+    store: RemoteStore, spec: CommandSpec, args: list[bytes], caller: Caller
+) -> TypeGuard[ListedStore]:
     """Whether the server answers a read of an uncached key itself."""
-    is_plain = is_passable(row, args) and not caller.read_level
-    return is_plain and isinstance(store, ListedStore) and store.may_pass(args[row.first])
+    is_plain = is_passable(spec, args) and not caller.read_level
+    return is_plain and isinstance(store, ListedStore) and store.may_pass(args[spec.first])

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from trio_dynomite.cluster.replication.replica import Replica
-    from trio_dynomite.commands.row import Row
+    from trio_dynomite.commands.spec import CommandSpec
     from trio_dynomite.coordinator.forwarding.forward import Forward
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
@@ -67,31 +67,35 @@ class CacheWarmup:
         is_unknown = self.store.is_cold and any(map(self.store.is_unknown, keys))
         return is_unknown or not self._waiting.keys().isdisjoint(keys)
 
-    def holds(self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller) -> bool:
+    def holds(self, replica_set: ReplicaSet, spec: CommandSpec, args: list[bytes], caller: Caller) -> bool:
         """Whether a request whose keys are cached must wait for other replicas."""
-        keys = row.keys(args)
+        keys = spec.keys(args)
         return not self._waiting.keys().isdisjoint(keys) or bool(
-            self._unknown(replica_set, row, keys, caller)
+            self._unknown(replica_set, spec, keys, caller)
         )
 
-    def _unknown(self, replica_set: ReplicaSet, row: Row, keys: list[bytes], caller: Caller) -> list[bytes]:
-        is_compared = caller.read_level and not row.write
+    def _unknown(
+        self, replica_set: ReplicaSet, spec: CommandSpec, keys: list[bytes], caller: Caller
+    ) -> list[bytes]:
+        is_compared = caller.read_level and not spec.write
         if not self.store.is_cold or is_compared or not _links(replica_set):
             return []
         return [key for key in dict.fromkeys(keys) if self.store.is_unknown(key)]
 
     def ask(self, replica_set: ReplicaSet, held: Forward, then: Callable[[], None]) -> None:
         """Call `then` when the other replicas have answered for a key that `holds` a request."""
-        keys = held.row.keys(held.args)
+        keys = held.spec.keys(held.args)
         for key in keys:
             if key in self._waiting:  # even if a replica has sent it: the first request still waits
                 self._waiting[key].append(then)
                 return
-        self._ask(replica_set, self._unknown(replica_set, held.row, keys, held), keys, [then])
+        self._ask(replica_set, self._unknown(replica_set, held.spec, keys, held), keys, [then])
 
-    def ask_ahead(self, replica_set: ReplicaSet, row: Row, keys: list[bytes], caller: Caller) -> None:
+    def ask_ahead(
+        self, replica_set: ReplicaSet, spec: CommandSpec, keys: list[bytes], caller: Caller
+    ) -> None:
         """Ask for the keys of a request that waits for another. Otherwise, each would cost a round trip."""
-        asked = [key for key in self._unknown(replica_set, row, keys, caller) if key not in self._waiting]
+        asked = [key for key in self._unknown(replica_set, spec, keys, caller) if key not in self._waiting]
         if asked:
             self._ask(replica_set, asked, asked, [])
 

@@ -253,10 +253,10 @@ class ServerEviction:
     def _ask_primary(self, key: bytes) -> None:
         """Send a delete, as a client does. A key that has lost its expiry time meanwhile may have to stay."""
         args = [b"PEXPIREAT", key, b"1", b"XX"] if self.room.only_volatile else [b"DEL", key]
-        row, coordinator = lookup(args), self.coordinator
+        spec, coordinator = lookup(args), self.coordinator
         self._asked += 1
-        caller = Request(row, args, Level.DC_ONE, Level.DC_ONE, 2, Lanes(), ReplyTo(self._answered))
-        if (reply := coordinator.router.submit(row, args, caller)) is not None:
+        caller = Request(spec, args, Level.DC_ONE, Level.DC_ONE, 2, Lanes(), ReplyTo(self._answered))
+        if (reply := coordinator.router.submit(spec, args, caller)) is not None:
             self._answered(reply)
 
     def _answered(self, reply: bytes) -> None:

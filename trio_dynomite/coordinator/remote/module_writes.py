@@ -14,7 +14,7 @@ from attrs import define, evolve, field
 
 from trio_dynomite.cluster.replication.batch import nothing_done
 from trio_dynomite.commands.dump.dump import decode, put_loaded
-from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.coordinator.requests.request import NOBODY, Request, run_late
 from trio_dynomite.coordinator.routing.levels import VERIFIED
 from trio_dynomite.data.record import COUNTS, is_live
@@ -67,16 +67,16 @@ class ModuleWrite(Request):
         coordinator: Coordinator,
         store: ListedStore,
         replica_set: ReplicaSet,
-        row: Row,
+        spec: CommandSpec,
         args: list[bytes],
         caller: Caller,
     ) -> None:
         """Run the command: all of its keys are here."""
-        waiter = caller.wait() if len(row.keys(args)) == 1 else caller.block()
-        keys = list(dict.fromkeys(row.keys(args)))
+        waiter = caller.wait() if len(spec.keys(args)) == 1 else caller.block()
+        keys = list(dict.fromkeys(spec.keys(args)))
         write = cls.of(
             caller,
-            row,
+            spec,
             args,
             waiter,
             coordinator=coordinator,
@@ -159,15 +159,15 @@ class ModuleWrite(Request):
         if not any(outcome.became):
             return outcome.reply
         coordinator, replica_set = self.coordinator, self.replica_set
-        row = evolve(self.row, handler=lambda ks, args: self._apply(ks, outcome))
-        if not self.row.write or not replica_set.is_ready or replica_set.succession.term != self.term:
-            coordinator.executor.execute(row, self.args, self.resp)
+        spec = evolve(self.spec, handler=lambda ks, args: self._apply(ks, outcome))
+        if not self.spec.write or not replica_set.is_ready or replica_set.succession.term != self.term:
+            coordinator.executor.execute(spec, self.args, self.resp)
             return self._unknown("another node may have been primary meanwhile")
         need = replica_set.acks[self.write_level]
         if need == VERIFIED and self._can_verify():
-            return coordinator.quorums.write(replica_set, row, self.args, self)
+            return coordinator.quorums.write(replica_set, spec, self.args, self)
         first = len(replica_set.batch.effects)
-        reply = coordinator.executor.execute(row, self.args, self.resp, replica_set, replica_set.batch)
+        reply = coordinator.executor.execute(spec, self.args, self.resp, replica_set, replica_set.batch)
         if need:
             coordinator.unsettled.guard(replica_set.batch, first)
         if coordinator.store.written:
@@ -212,7 +212,7 @@ class ModuleWrite(Request):
         note_stored(key, entry, record, became.head if record else b"")
         self.store.cache.changed(key, entry)
         if ks.wants_events:
-            ks.event("del" if became.type == _NONE else self.row.name, key)
+            ks.event("del" if became.type == _NONE else self.spec.name, key)
 
     # Its end
 

@@ -14,9 +14,9 @@ from typing import TYPE_CHECKING, Any
 from attrs import define, field
 
 from trio_dynomite.cluster.replication.batch import nothing_done
-from trio_dynomite.commands.module_rows import knows_its_keys
+from trio_dynomite.commands.module_specs import knows_its_keys
 from trio_dynomite.commands.refusals import wrong_arity
-from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.coordinator.remote.module_writes import ModuleWrite
 from trio_dynomite.coordinator.replication.quorum import nobody_to_compare_with
 from trio_dynomite.coordinator.requests.internal_commands import PROBE, only_reads
@@ -40,19 +40,19 @@ _NO_MORE = error("NOREPLICAS this node has just stopped serving these keys; try 
 _IS_BESIDE = b":1\r\n"
 
 
-def refuse(coordinator: Coordinator, row: Row, args: list[bytes]) -> bytes | None:
+def refuse(coordinator: Coordinator, spec: CommandSpec, args: list[bytes]) -> bytes | None:
     """Return why this node cannot run such a command, whichever node is primary; None if it can."""
     store = coordinator.store
-    if not isinstance(store, ListedStore) or row.name not in store.module_commands:
-        return coordinator.executor.execute(row, args, 2)
-    if not knows_its_keys(row):
-        return error(f"ERR the keys of '{row.name}' are known to its module only, so it cannot be routed")
-    keys = row.keys(args)
-    if not keys and row.first:
-        return error(wrong_arity(row.name))
-    if row.write and not keys:
+    if not isinstance(store, ListedStore) or spec.name not in store.module_commands:
+        return coordinator.executor.execute(spec, args, 2)
+    if not knows_its_keys(spec):
+        return error(f"ERR the keys of '{spec.name}' are known to its module only, so it cannot be routed")
+    keys = spec.keys(args)
+    if not keys and spec.first:
+        return error(wrong_arity(spec.name))
+    if spec.write and not keys:
         return error(
-            f"ERR '{row.name}' writes outside of keys, which cannot be replicated:"
+            f"ERR '{spec.name}' writes outside of keys, which cannot be replicated:"
             " give it to the server of each node, as docs/modules.md says"
         )
     refusal = store.refusal(keys)
@@ -62,37 +62,37 @@ def refuse(coordinator: Coordinator, row: Row, args: list[bytes]) -> bytes | Non
 def run(
     coordinator: Coordinator,
     replica_set: ReplicaSet,
-    row: Row,
+    spec: CommandSpec,
     args: list[bytes],
     caller: Caller,
     fetch: Fetch,
 ) -> bytes | None:
     """Run a command whose keys all belong to `replica_set`, which this node serves."""
-    refusal = refuse(coordinator, row, args) or coordinator.load.over_limit()
+    refusal = refuse(coordinator, spec, args) or coordinator.load.over_limit()
     if refusal is not None:
         return refusal
-    if only_reads(row, args):
-        return _read(coordinator, replica_set, row, args, caller, fetch)
-    return _write(coordinator, replica_set, row, args, caller, fetch)
+    if only_reads(spec, args):
+        return _read(coordinator, replica_set, spec, args, caller, fetch)
+    return _write(coordinator, replica_set, spec, args, caller, fetch)
 
 
-def ask_here(coordinator: Coordinator, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+def ask_here(coordinator: Coordinator, spec: CommandSpec, args: list[bytes], caller: Caller) -> bytes | None:
     """Let this node's server answer a command without keys."""
-    refusal = refuse(coordinator, row, args) or coordinator.load.over_limit()
+    refusal = refuse(coordinator, spec, args) or coordinator.load.over_limit()
     if refusal is None:
-        ModuleRead.start(coordinator, None, row, args, caller, [])
+        ModuleRead.start(coordinator, None, spec, args, caller, [])
     return refusal
 
 
 def _write(
     coordinator: Coordinator,
     replica_set: ReplicaSet,
-    row: Row,
+    spec: CommandSpec,
     args: list[bytes],
     caller: Caller,
     fetch: Fetch,
 ) -> bytes | None:
-    if coordinator.eviction.is_limited and (full := coordinator.disk.refusal(row, args)) is not None:
+    if coordinator.eviction.is_limited and (full := coordinator.disk.refusal(spec, args)) is not None:
         return full
     store = _store_of(coordinator)
     need, reason = replica_set.acks[caller.write_level], replica_set.write_shortfall[caller.write_level]
@@ -100,31 +100,31 @@ def _write(
         reason = nobody_to_compare_with(caller.write_level)
     if need < 0 and (need != VERIFIED or reason is not None):
         if replica_set.may_recover:
-            return coordinator.forwarder.until_agreed(replica_set, row, args, caller)
+            return coordinator.forwarder.until_agreed(replica_set, spec, args, caller)
         coordinator.counters.refused += 1
         return nothing_done(reason or "the level cannot be reached")
-    missing = store.missing(row.keys(args))
+    missing = store.missing(spec.keys(args))
     if missing:
         fetch(missing)
     else:
-        ModuleWrite.start(coordinator, store, replica_set, row, args, caller)
+        ModuleWrite.start(coordinator, store, replica_set, spec, args, caller)
     return None
 
 
 def _read(
     coordinator: Coordinator,
     replica_set: ReplicaSet,
-    row: Row,
+    spec: CommandSpec,
     args: list[bytes],
     caller: Caller,
     fetch: Fetch,
 ) -> bytes | None:
-    store, keys = _store_of(coordinator), list(dict.fromkeys(row.keys(args)))
+    store, keys = _store_of(coordinator), list(dict.fromkeys(spec.keys(args)))
     awaited = [key for key in keys if store.is_awaited(key)]
     if awaited:
         fetch(awaited)
         return None
-    ModuleRead.start(coordinator, replica_set, row, args, caller, keys)
+    ModuleRead.start(coordinator, replica_set, spec, args, caller, keys)
     return None
 
 
@@ -152,7 +152,7 @@ class ModuleRead(Request):
         cls,
         coordinator: Coordinator,
         replica_set: ReplicaSet | None,
-        row: Row,
+        spec: CommandSpec,
         args: list[bytes],
         caller: Caller,
         keys: list[bytes],
@@ -161,7 +161,7 @@ class ModuleRead(Request):
         levels = (caller.read_level, caller.write_level)
         waiter = caller.wait(replica_set) if len(keys) < _SEVERAL else caller.block()
         read = cls(
-            *(row, args, *levels, caller.resp, caller.lanes, waiter, replica_set),
+            *(spec, args, *levels, caller.resp, caller.lanes, waiter, replica_set),
             coordinator=coordinator,
             store=_store_of(coordinator),
             keys=keys,
@@ -196,7 +196,7 @@ class ModuleRead(Request):
         self.store.unlock(busy)
 
     def _send(self) -> None:
-        is_slow = "blocking" in self.row.flags
+        is_slow = "blocking" in self.spec.flags
         *first, last = undisturbed(self.args) if is_slow else [packed(*self.args)]
         send = self.store.connection.send
         self.store.passed += 1
@@ -241,7 +241,7 @@ class ModuleRead(Request):
             return
         assert self.replica_set is not None
         step = self._step(self._woken)
-        ModuleWrite.start(self.coordinator, self.store, self.replica_set, self.row, self.args, step)
+        ModuleWrite.start(self.coordinator, self.store, self.replica_set, self.spec, self.args, step)
 
     def _woken(self, reply: bytes | None) -> None:
         if reply is not None and is_error(reply):
@@ -272,7 +272,7 @@ class ModuleRead(Request):
 
     def _step(self, then: Callable[[bytes | None], None]) -> Request:
         """Make the caller of a part of this read, whose reply goes to `then`."""
-        return Request.of(self, self.row, self.args, ReplyTo(then))
+        return Request.of(self, self.spec, self.args, ReplyTo(then))
 
     def expire(self) -> None:
         """Answer with an error: the deadline has passed."""

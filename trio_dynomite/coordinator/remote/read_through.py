@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define
 
-from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.coordinator.requests.request import Request
 from trio_dynomite.protocol.replies import error
 from trio_dynomite.storage.remote.listed import PASSED, ListedStore
@@ -39,15 +39,15 @@ class ReadThrough(Request):
         self.done(error("TIMEOUT the storage server did not answer in time"))
 
 
-def is_passable(row: Row, args: list[bytes]) -> bool:
+def is_passable(spec: CommandSpec, args: list[bytes]) -> bool:
     """Whether every server answers this command as the node does."""
-    return row.name in PASSED and (row.name not in _RANKS or len(args) == _PLAIN_RANK)
+    return spec.name in PASSED and (spec.name not in _RANKS or len(args) == _PLAIN_RANK)
 
 
 def read_through(
-    coordinator: Coordinator, store: ListedStore, row: Row, args: list[bytes], caller: Caller
+    coordinator: Coordinator, store: ListedStore, spec: CommandSpec, args: list[bytes], caller: Caller
 ) -> None:
     """Let the server answer a command."""
-    read = ReadThrough.of(caller, row, args, caller.wait())
+    read = ReadThrough.of(caller, spec, args, caller.wait())
     read.begin(coordinator.load, coordinator.deadlines, coordinator.turn.mono_s)
     store.pass_on(args, read.replied)

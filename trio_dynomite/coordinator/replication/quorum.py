@@ -15,7 +15,7 @@ from attrs import define, field
 from trio_dynomite.cluster.links.link import NO_LANE, Link
 from trio_dynomite.cluster.replication.batch import Batch, Waiter, nothing_done
 from trio_dynomite.commands.long_replies import Pieces
-from trio_dynomite.commands.row import Gather, Row
+from trio_dynomite.commands.spec import CommandSpec, Gather
 from trio_dynomite.coordinator.forwarding.group import Group
 from trio_dynomite.coordinator.replication.comparison import Comparing, Comparison, not_stored
 from trio_dynomite.coordinator.requests.internal_commands import (
@@ -49,7 +49,7 @@ class QuorumRead(Comparison):
     """A read whose reply must agree with a quorum."""
 
     quorums: Quorums = field(kw_only=True)
-    row: Row = field(kw_only=True)
+    spec: CommandSpec = field(kw_only=True)
     args: list[bytes] = field(kw_only=True)
     resp: int = field(kw_only=True)
     lanes: Lanes | None = field(kw_only=True)
@@ -72,12 +72,12 @@ class QuorumRead(Comparison):
     def answer(self) -> bytes:
         """Run the command on this node's records."""
         executor = self.quorums.executor
-        if self.row is TRY_READING or self.row.name in RUNS_SCRIPTS:
+        if self.spec is TRY_READING or self.spec.name in RUNS_SCRIPTS:
             self.terms = (
                 [self.quorums.term_of(self.replica_set)] if self.replica_set.may_list(self.level) else []
             )
         executor.has_listed = False
-        read = executor.read(self.row, self.args, self.resp, self.replica_set)
+        read = executor.read(self.spec, self.args, self.resp, self.replica_set)
         self.has_listed = executor.has_listed
         if self.has_listed and self.terms:
             self.terms += map(self.quorums.term_of, executor.listed_in_turn[self.replica_set])
@@ -107,7 +107,7 @@ class QuorumRead(Comparison):
     def _agreed(self) -> None:
         """If a transaction waits for this, the replicas must also have stored what they have. They
         acknowledge an empty frame only then."""
-        is_for_write = self.row is COMPARE and self.level is Level.DC_EACH_SAFE_QUORUM
+        is_for_write = self.spec is COMPARE and self.level is Level.DC_EACH_SAFE_QUORUM
         if is_for_write and not self.is_outdated:
             self._send_settled([])
         else:
@@ -174,7 +174,7 @@ class QuorumRead(Comparison):
     def leave_to_primary(self, primary: Peer) -> None:
         """Have the primary serve the read at the same level, unless that has failed before."""
         # An internal command such as PROBE must bring this node's copy up to date.
-        if self.has_asked_primary or (self.args[0] in INTERNAL and self.row is not TRY_READING):
+        if self.has_asked_primary or (self.args[0] in INTERNAL and self.spec is not TRY_READING):
             self._repair()
         else:
             self._ask_primary(primary)
@@ -182,7 +182,7 @@ class QuorumRead(Comparison):
     def _ask_primary(self, primary: Peer) -> None:
         self.has_asked_primary = True
         forwarder, options = self.quorums.forwarder, (self.level, self.level, self.resp)
-        forwarder.on_read_elsewhere(self.row, self.args)
+        forwarder.on_read_elsewhere(self.spec, self.args)
         group = Group(
             forwarder.groups,
             self.replica_set,
@@ -208,7 +208,7 @@ class QuorumRead(Comparison):
 
     def _again(self) -> Request:
         self._end()
-        return Request(self.row, self.args, self.level, self.level, self.resp, self.lanes, self.waiter)
+        return Request(self.spec, self.args, self.level, self.level, self.resp, self.lanes, self.waiter)
 
     def leaves_for_loan(self) -> bool:
         """Read again when the key is back: the borrower may have committed newer writes."""
@@ -216,13 +216,13 @@ class QuorumRead(Comparison):
             return False
         again = self._again()
         again.deadline_s = self.deadline_s
-        self.quorums.on_loan(self.replica_set, self.row, self.args, self.keys, again)
+        self.quorums.on_loan(self.replica_set, self.spec, self.args, self.keys, again)
         return True
 
     def try_again(self, reason: str) -> None:
         """Route the read again."""
         again, forwarder = self._again(), self.quorums.forwarder
-        forwarder.parking.call(lambda: forwarder.wait(self.replica_set, self.row, self.args, again))
+        forwarder.parking.call(lambda: forwarder.wait(self.replica_set, self.spec, self.args, again))
 
     def is_reply_of(self, digest: int) -> bool:
         """Compare with the digest at the time of the read. Writes later in that turn are in the digest, not
@@ -395,18 +395,20 @@ class Quorums:
     forwarder: Forwarder
     long_replies: LongReplies
     messages: HeldMessages
-    on_loan: Callable[[ReplicaSet, Row, list[bytes], list[bytes], Caller], None] | None = None
+    on_loan: Callable[[ReplicaSet, CommandSpec, list[bytes], list[bytes], Caller], None] | None = None
     """Repeats a read that has met a loan, given its arguments and keys."""
 
-    def read(self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+    def read(
+        self, replica_set: ReplicaSet, spec: CommandSpec, args: list[bytes], caller: Caller
+    ) -> bytes | None:
         """Read here, and ask the other replicas."""
-        keys = row.keys(args)
+        keys = spec.keys(args)
         read = QuorumRead(
             self.comparing,
             replica_set,
             caller.read_level,
             keys,
-            row=row,
+            spec=spec,
             args=args,
             resp=caller.resp,
             lanes=caller.lanes,
@@ -424,7 +426,9 @@ class Quorums:
             return read.reply
         return None
 
-    def write(self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+    def write(
+        self, replica_set: ReplicaSet, spec: CommandSpec, args: list[bytes], caller: Caller
+    ) -> bytes | None:
         """Execute the write, send its effects to the replicas that the level needs, and compare."""
         if replica_set.read_shortfall[caller.write_level] is not None:
             return nothing_done(nobody_to_compare_with(caller.write_level))
@@ -432,22 +436,24 @@ class Quorums:
         batch = replica_set.direct if everywhere else replica_set.batch
         first = len(batch.effects)
         with self.messages.gathering(is_wanted=everywhere and bool(replica_set.remote)) as messages:
-            reply = self.executor.execute(row, args, caller.resp, replica_set, batch)
+            reply = self.executor.execute(spec, args, caller.resp, replica_set, batch)
         self.comparing.unsettled.guard(batch, first)
         if not reply:
             return reply
         announcer = self.messages.announcer(messages, reply) if messages else None
         if batch.effects:
-            now = self._verify(replica_set, row, args, caller, reply, announcer, batch)
+            now = self._verify(replica_set, spec, args, caller, reply, announcer, batch)
         else:
-            now = self.confirm(replica_set, row, args, caller, reply, announcer)
+            now = self.confirm(replica_set, spec, args, caller, reply, announcer)
         if announcer is not None and now is not None:
             announcer.done(now)
         return now
 
-    def _keys_on(self, replica_set: ReplicaSet, row: Row, args: list[bytes]) -> list[bytes]:
+    def _keys_on(self, replica_set: ReplicaSet, spec: CommandSpec, args: list[bytes]) -> list[bytes]:
         """Return the keys of a write that its replicas compare. Those of other replica sets were guests."""
-        return row.keys(args) if row.gather is Gather.NO else self.on_replica_set(replica_set, row.keys(args))
+        return (
+            spec.keys(args) if spec.gather is Gather.NO else self.on_replica_set(replica_set, spec.keys(args))
+        )
 
     def on_replica_set(self, replica_set: ReplicaSet, keys: Iterable[bytes]) -> list[bytes]:
         """Return those of some keys that belong to `replica_set`."""
@@ -463,7 +469,7 @@ class Quorums:
     def _verify(
         self,
         replica_set: ReplicaSet,
-        row: Row,
+        spec: CommandSpec,
         args: list[bytes],
         caller: Caller,
         reply: bytes,
@@ -476,7 +482,7 @@ class Quorums:
         remote = (
             sum(map(len, replica_set.remote.values())) if everywhere and not replica_set.is_guarded else 0
         )
-        keys, need = self._keys_on(replica_set, row, args), replica_set.others_needed + remote
+        keys, need = self._keys_on(replica_set, spec, args), replica_set.others_needed + remote
         write = VerifiedWrite(
             self.comparing,
             replica_set,
@@ -496,7 +502,7 @@ class Quorums:
     def confirm(
         self,
         replica_set: ReplicaSet,
-        row: Row,
+        spec: CommandSpec,
         args: list[bytes],
         caller: Caller,
         reply: bytes,
@@ -517,7 +523,7 @@ class Quorums:
             return reply
         if (full := over_limit(self.comparing.load, caller)) is not None:
             return full
-        keys = self._keys_on(replica_set, row, args)
+        keys = self._keys_on(replica_set, spec, args)
         keys = keys + self.found_beside(replica_set, keys)
         confirmation = Confirmation(
             self.comparing, replica_set, caller.write_level, keys, term=replica_set.succession.term

@@ -19,7 +19,7 @@ from trio_dynomite.model import Level
 
 if TYPE_CHECKING:
     from trio_dynomite.commands.keyspace import Chance
-    from trio_dynomite.commands.row import Row
+    from trio_dynomite.commands.spec import CommandSpec
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
 UNDER_WAY_MAX = 100
@@ -43,10 +43,10 @@ class ReadRepair:
         """The number of comparisons that have not ended."""
         return len(self._comparisons)
 
-    def sample(self, replica_set: ReplicaSet, row: Row, args: list[bytes]) -> None:
+    def sample(self, replica_set: ReplicaSet, spec: CommandSpec, args: list[bytes]) -> None:
         """Compare the replicas of the keys that this command reads, if chance says so."""
         if self.is_on and self.rng.random() < self.chance:
-            self.compare(replica_set, row.keys(args))
+            self.compare(replica_set, spec.keys(args))
 
     def compare(self, replica_set: ReplicaSet, keys: list[bytes]) -> None:
         """Compare the replicas of these keys, unless the node is busy."""

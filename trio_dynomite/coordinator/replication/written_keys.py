@@ -15,7 +15,7 @@ from trio_dynomite.data.databases import MARK, is_hidden
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.replication.batch import Waiter
-    from trio_dynomite.commands.row import Row
+    from trio_dynomite.commands.spec import CommandSpec
     from trio_dynomite.coordinator.blocking.blocking import Blocking
     from trio_dynomite.storage.store import Store
 
@@ -99,12 +99,12 @@ class WrittenKeys:
         if self.on_own is not None and (own := self.own_since(mark)):
             self.on_own(waiter, own)
 
-    def read_elsewhere(self, row: Row, args: list[bytes]) -> None:
+    def read_elsewhere(self, spec: CommandSpec, args: list[bytes]) -> None:
         """Invalidate the keys of a read that another replica answers, although this node has a copy.
 
         This copy may be newer than the reply. Then no later write here would invalidate the reply."""
         if self.listeners:
-            self._read_elsewhere += row.keys(args)
+            self._read_elsewhere += spec.keys(args)
 
     def end_turn(self) -> None:
         """Notify the listeners."""

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 
 from attrs import define
 
-from trio_dynomite.commands.row import ANNOUNCING, MESSAGE, TO_STREAM, Row, Spread
+from trio_dynomite.commands.spec import ANNOUNCING, MESSAGE, TO_STREAM, CommandSpec, Routing
 from trio_dynomite.coordinator.requests.internal_commands import AS, IN
 from trio_dynomite.data.databases import name_of
 
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.requests.router import Router
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
-Requests = Sequence[tuple[Row, list[bytes]]]
+Requests = Sequence[tuple[CommandSpec, list[bytes]]]
 """One request, or those of a transaction, as their client sent them."""
 
 _WRAPPERS = (AS.name.encode(), IN.name.encode())
@@ -37,7 +37,7 @@ class Unanswered:
     """The writes of one connection since it last had all its replies, without those answered immediately."""
 
     kinds: int = 0
-    """Their `Row.write_kind`, combined."""
+    """Their `CommandSpec.write_kind`, combined."""
     replica_set: ReplicaSet | None = None
     """Their replica set; None if they have several, or the next requests cannot travel with them."""
 
@@ -62,8 +62,8 @@ class Unanswered:
     def add_requests(self, router: Router, requests: Requests) -> None:
         """Like `add`, for any requests that have run together."""
         kinds = 0
-        for row, _ in requests:
-            kinds |= row.write_kind
+        for spec, _ in requests:
+            kinds |= spec.write_kind
         if kinds:
             self.add(kinds, _replica_set_of(router, requests))
 
@@ -93,8 +93,8 @@ def refusal_after(error: bytes) -> str:
 def of_requests(router: Router, requests: Requests) -> int:
     """Return what requests that run together may announce."""
     kinds = 0
-    for row, args in requests:
-        kinds |= of_script(router, args) if row.write and _runs_script(row) else row.announces
+    for spec, args in requests:
+        kinds |= of_script(router, args) if spec.write and _runs_script(spec) else spec.announces
     return kinds
 
 
@@ -111,18 +111,18 @@ def _may_announce(source: bytes) -> bool:
     return _MAY_ANNOUNCE.search(source) is not None
 
 
-def _runs_script(row: Row) -> bool:
-    return row.spread is Spread.KEY and "scripting" in row.categories
+def _runs_script(spec: CommandSpec) -> bool:
+    return spec.routing is Routing.KEY and "scripting" in spec.categories
 
 
 def _replica_set_of(router: Router, requests: Requests) -> ReplicaSet | None:
     """Return the replica set of all that the requests use; None if there may be several."""
     table = router.table
-    if any([row.spread is Spread.SESSION for row, _ in requests]):
+    if any([spec.routing is Routing.SESSION for spec, _ in requests]):
         return None
     if len(table.replica_sets) == 1:
         return table.replica_sets[0]
-    if any([_runs_script(row) for row, _ in requests]):
+    if any([_runs_script(spec) for spec, _ in requests]):
         return None  # it may use keys that it does not declare
-    replica_sets = {table.of_key(name_of(0, key)) for row, args in requests for key in row.keys(args)}
+    replica_sets = {table.of_key(name_of(0, key)) for spec, args in requests for key in spec.keys(args)}
     return replica_sets.pop() if len(replica_sets) == 1 else None

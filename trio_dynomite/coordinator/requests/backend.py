@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, ClassVar, Protocol
 from attrs import define
 
 if TYPE_CHECKING:
-    from trio_dynomite.commands.row import Row
+    from trio_dynomite.commands.spec import CommandSpec
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
@@ -19,11 +19,11 @@ if TYPE_CHECKING:
 class Dispatching(Protocol):
     """Routes and runs the requests that need not wait for storage."""
 
-    def dispatch(self, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+    def dispatch(self, spec: CommandSpec, args: list[bytes], caller: Caller) -> bytes | None:
         """Find the replica sets of a command, and submit it or its parts to these."""
 
     def dispatch_to(
-        self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller
+        self, replica_set: ReplicaSet, spec: CommandSpec, args: list[bytes], caller: Caller
     ) -> bytes | None:
         """Run or forward a command whose keys all belong to `replica_set`."""
 
@@ -36,19 +36,21 @@ class Backend:
     joint_refusal: ClassVar[bytes | None] = None
     """The error for transactions, if the storage cannot run them."""
 
-    def submit(self, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+    def submit(self, spec: CommandSpec, args: list[bytes], caller: Caller) -> bytes | None:
         """As in `Router`."""
-        return self.router.dispatch(row, args, caller)
+        return self.router.dispatch(spec, args, caller)
 
-    def submit_to(self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+    def submit_to(
+        self, replica_set: ReplicaSet, spec: CommandSpec, args: list[bytes], caller: Caller
+    ) -> bytes | None:
         """As in `Router`."""
-        return self.router.dispatch_to(replica_set, row, args, caller)
+        return self.router.dispatch_to(replica_set, spec, args, caller)
 
-    def may_hold(self, row: Row, args: list[bytes]) -> bool:
+    def may_hold(self, spec: CommandSpec, args: list[bytes]) -> bool:
         """Whether a request may be held here for its records, so that later ones could overtake it."""
         return False
 
-    def may_hold_for_more(self, row: Row, args: list[bytes]) -> bool:
+    def may_hold_for_more(self, spec: CommandSpec, args: list[bytes]) -> bool:
         """Whether it may be held for records that its arguments do not name. The native core cannot do so."""
         return False
 

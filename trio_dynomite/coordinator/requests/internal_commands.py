@@ -16,10 +16,10 @@ from attrs import define, field
 from trio_dynomite.commands.databases import MOVE
 from trio_dynomite.commands.keys.sort_options import patterns, sort_keys
 from trio_dynomite.commands.keyspace import BLOCKED
-from trio_dynomite.commands.memcached.rows import MEMCACHED_ROWS
+from trio_dynomite.commands.memcached.specs import MEMCACHED_SPECS
 from trio_dynomite.commands.numeric import parse_int64
-from trio_dynomite.commands.row import Row, Spread
 from trio_dynomite.commands.scripting.declared import uses_declared_keys_only
+from trio_dynomite.commands.spec import CommandSpec, Routing
 from trio_dynomite.commands.table import TABLE, find, lookup
 from trio_dynomite.commands.uses import USES
 from trio_dynomite.coordinator.requests.versions import has_changed, version
@@ -96,8 +96,8 @@ def _in_database(ks: Any, args: list[bytes]) -> bytes:
 
 
 def _keys_within(args: list[bytes]) -> list[bytes]:
-    row = INTERNAL.get(args[2]) or find(args[2:])
-    return [] if row is None else row.keys(args[2:])
+    spec = INTERNAL.get(args[2]) or find(args[2:])
+    return [] if spec is None else spec.keys(args[2:])
 
 
 def _names_within(args: list[bytes]) -> list[bytes]:
@@ -105,52 +105,52 @@ def _names_within(args: list[bytes]) -> list[bytes]:
     return [name_of(database, key) for key in _keys_within(args)]
 
 
-def inner_of(args: list[bytes]) -> tuple[Row, list[bytes]]:
+def inner_of(args: list[bytes]) -> tuple[CommandSpec, list[bytes]]:
     """Return the request after the first word."""
     return INTERNAL.get(args[1]) or lookup(args[1:]), args[1:]
 
 
-def script_of(ks: Any, row: Row, args: list[bytes]) -> bytes:
+def script_of(ks: Any, spec: CommandSpec, args: list[bytes]) -> bytes:
     """Return what identifies the script that a request runs, if that may use undeclared keys."""
-    while row is AS or row is IN:
-        row, args = inner_of(args[1:])
-    if row.name not in RUNS_SCRIPTS:
+    while spec is AS or spec is IN:
+        spec, args = inner_of(args[1:])
+    if spec.name not in RUNS_SCRIPTS:
         return b""
-    if row.name.startswith("eval"):
-        source = ks.scripts.scripts.source(args[1]) if row.name.startswith("evalsha") else args[1]
+    if spec.name.startswith("eval"):
+        source = ks.scripts.scripts.source(args[1]) if spec.name.startswith("evalsha") else args[1]
         if source is not None and uses_declared_keys_only(source):
             return b""
     return b" " + args[1]
 
 
-def is_script(row: Row, args: list[bytes]) -> bool:
+def is_script(spec: CommandSpec, args: list[bytes]) -> bool:
     """Whether a request is one script, also in wrappers."""
-    while row is AS or row is IN or row is TRY or row is TRY_READING or row is NEAR:
+    while spec is AS or spec is IN or spec is TRY or spec is TRY_READING or spec is NEAR:
         inner = INTERNAL.get(args[2]) or find(args[2:])
         if inner is None:
             return False
-        row, args = inner, args[2:]
-    return row.name in RUNS_SCRIPTS
+        spec, args = inner, args[2:]
+    return spec.name in RUNS_SCRIPTS
 
 
-def queued_script_of(ks: Any, row: Row, args: list[bytes]) -> bytes:
+def queued_script_of(ks: Any, spec: CommandSpec, args: list[bytes]) -> bytes:
     """Like `script_of`, within a transaction. There, SORT finds further keys as a script does."""
-    return b" sort" if row.more_keys is not None and patterns(args) else script_of(ks, row, args)
+    return b" sort" if spec.more_keys is not None and patterns(args) else script_of(ks, spec, args)
 
 
-def leads_to_loan(ks: Any, row: Row, args: list[bytes]) -> bool:
+def leads_to_loan(ks: Any, spec: CommandSpec, args: list[bytes]) -> bool:
     """Whether a command would read a lent key through a pattern."""
     loans = ks.store.hidden.loans
-    return row.more_keys is not None and bool(loans) and not loans.keys().isdisjoint(row.all_keys(ks, args))
+    return spec.more_keys is not None and bool(loans) and not loans.keys().isdisjoint(spec.all_keys(ks, args))
 
 
-def scripts_of(ks: Any, row: Row, args: list[bytes]) -> bytes:
+def scripts_of(ks: Any, spec: CommandSpec, args: list[bytes]) -> bytes:
     """Like `script_of`, also for a packed transaction."""
-    if row is not TRANSACTION:
-        return script_of(ks, row, args)
+    if spec is not TRANSACTION:
+        return script_of(ks, spec, args)
     commands = [entry for entry in _decode(args[1])[1] if isinstance(entry, list)]
-    rows = [(INTERNAL.get(entry[0]) or find(entry), entry) for entry in commands]
-    return b"".join({queued_script_of(ks, one, entry): None for one, entry in rows if one is not None})
+    specs = [(INTERNAL.get(entry[0]) or find(entry), entry) for entry in commands]
+    return b"".join({queued_script_of(ks, one, entry): None for one, entry in specs if one is not None})
 
 
 def _try(ks: Any, args: list[bytes]) -> bytes:
@@ -184,20 +184,20 @@ def note_passed(ks: Any, attempt: bytes) -> None:
     ks.passed.add(attempt)
 
 
-def for_primary(row: Row, args: list[bytes]) -> tuple[Row, list[bytes]]:
+def for_primary(spec: CommandSpec, args: list[bytes]) -> tuple[CommandSpec, list[bytes]]:
     """Return a read as a request that only its primary serves."""
-    if _stores_nothing(row, args):
+    if _stores_nothing(spec, args):
         return TABLE[b"SORT"], [b"SORT", *args[1:]]  # in a wrapper, nothing would fetch its patterns' keys
-    if row.is_module:  # the server runs it, so no wrapper can
-        as_write = copy(row)
+    if spec.is_module:  # the server runs it, so no wrapper can
+        as_write = copy(spec)
         as_write.write = True
         return as_write, args
     return AS, [AS.name.encode(), b"", *args]
 
 
-def _stores_nothing(row: Row, args: list[bytes]) -> bool:
+def _stores_nothing(spec: CommandSpec, args: list[bytes]) -> bool:
     """Whether a request is a SORT with patterns and without STORE, which may stand for a SORT_RO."""
-    return row.more_keys is not None and bool(patterns(args)) and len(sort_keys(args)) == 1
+    return spec.more_keys is not None and bool(patterns(args)) and len(sort_keys(args)) == 1
 
 
 def near(key: bytes, args: list[bytes]) -> list[bytes]:
@@ -231,46 +231,46 @@ def _transaction(ks: Any, args: list[bytes]) -> bytes:
 def uses_of(requests: Iterable[list[bytes]], database: int = 0) -> Iterator[tuple[bytes, Use]]:
     """Iterate over the elements that requests in a database read, also in transactions and wrappers."""
     for args in requests:
-        row = TABLE.get(args[0]) or INTERNAL.get(args[0]) or find(args)
-        if row is TRANSACTION:
+        spec = TABLE.get(args[0]) or INTERNAL.get(args[0]) or find(args)
+        if spec is TRANSACTION:
             yield from uses_of([entry for entry in _decode(args[1])[1] if isinstance(entry, list)])
-        elif row is IN:
+        elif spec is IN:
             yield from uses_of([args[2:]], parse_int64(args[1]) or 0)
-        elif row is TRY or row is TRY_READING or row is AS or row is NEAR:
+        elif spec is TRY or spec is TRY_READING or spec is AS or spec is NEAR:
             yield from uses_of([args[2:]], database)
-        elif row is not None and row.name in USES and row.takes(len(args)):
+        elif spec is not None and spec.name in USES and spec.takes(len(args)):
             with suppress(CommandError):  # which the command will say, too
                 yield from [
-                    (name_of(database, key) if database else key, use) for key, use in USES[row.name](args)
+                    (name_of(database, key) if database else key, use) for key, use in USES[spec.name](args)
                 ]
 
 
-def needs_memory(row: Row, args: list[bytes]) -> bool:
+def needs_memory(spec: CommandSpec, args: list[bytes]) -> bool:
     """Whether a full node refuses this request."""
-    if row is TRANSACTION:
+    if spec is TRANSACTION:
         return may_grow(args)
-    return "denyoom" in row.flags and not _stores_nothing(row, args)
+    return "denyoom" in spec.flags and not _stores_nothing(spec, args)
 
 
 def may_grow(args: list[bytes]) -> bool:
     """Whether this packed transaction has a command that may need more memory."""
-    rows = [find(entry) for entry in _decode(args[1])[1] if isinstance(entry, list)]
-    return any("denyoom" in row.flags for row in rows if row is not None)
+    specs = [find(entry) for entry in _decode(args[1])[1] if isinstance(entry, list)]
+    return any("denyoom" in spec.flags for spec in specs if spec is not None)
 
 
 def _run(ks: Any, args: list[bytes], user: bytes | None = None) -> bytes:
-    row = INTERNAL.get(args[0]) or find(args)
-    if row is None or row.handler is None:
+    spec = INTERNAL.get(args[0]) or find(args)
+    if spec is None or spec.handler is None:
         return error("ERR this command cannot run in a transaction here")
-    if ks.reach is not None and leads_to_loan(ks, row, args):
+    if ks.reach is not None and leads_to_loan(ks, spec, args):
         ks.reach.failure = BLOCKED_BY_LOAN
         return BLOCKED_BY_LOAN
-    reply: bytes = ks.call(row, args, ks.resp, user, is_request=True)
+    reply: bytes = ks.call(spec, args, ks.resp, user, is_request=True)
     return reply
 
 
-def _row(name: str, flags: str, handler: Any, **more: Any) -> Row:
-    return Row(
+def _spec(name: str, flags: str, handler: Any, **more: Any) -> CommandSpec:
+    return CommandSpec(
         name=name,
         arity=-2,
         flags=frozenset(flags.split()),  # type: ignore[arg-type]  # mypy knows no generic converter
@@ -279,60 +279,60 @@ def _row(name: str, flags: str, handler: Any, **more: Any) -> Row:
     )
 
 
-VERSIONS = _row("\0versions", "write", _versions, first=1, last=-1, spread=Spread.GATHER)
+VERSIONS = _spec("\0versions", "write", _versions, first=1, last=-1, routing=Routing.GATHER)
 """The version of each key, from its primary."""
-KINDS = _row("\0kinds", "write", _kinds, first=1, last=-1)
+KINDS = _spec("\0kinds", "write", _kinds, first=1, last=-1)
 """The type of each key, within a transaction that writes them. It counts no hits or misses."""
-RECORDS = _row("\0records", "readonly", _records, first=1, last=-1)
+RECORDS = _spec("\0records", "readonly", _records, first=1, last=-1)
 """The whole records of some keys."""
-OWNED = _row("\0owned", "write", _records, first=1, last=-1)
+OWNED = _spec("\0owned", "write", _records, first=1, last=-1)
 """Like RECORDS, from the keys' primary."""
-PROBE = _row("\0probe", "readonly", _probe, first=1, last=-1)
+PROBE = _spec("\0probe", "readonly", _probe, first=1, last=-1)
 """Does nothing. At a quorum level, its reply means that this node's copy of the keys is current."""
-TRANSACTION = _row("\0transaction", "write", _transaction, keys_of=lambda args: args[2:])
+TRANSACTION = _spec("\0transaction", "write", _transaction, keys_of=lambda args: args[2:])
 """Arguments: the packed transaction, then all of its keys."""
-AS = _row("\0as", "write", _as_user, keys_of=_keys_within)
+AS = _spec("\0as", "write", _as_user, keys_of=_keys_within)
 """Arguments: the name of a user, then the command that runs a script."""
-IN = _row("\0in", "write", _in_database, keys_of=_names_within)
+IN = _spec("\0in", "write", _in_database, keys_of=_names_within)
 """Arguments: the number of a database, then the command that runs a script, with its original keys."""
-DROP = _row("\0drop", "write", _drop, first=1, last=-1)
+DROP = _spec("\0drop", "write", _drop, first=1, last=-1)
 """Delete keys without events, because their whole database is deleted."""
-COMPARE = _row("\0compare", "readonly", _probe, first=1, last=-1, spread=Spread.SCATTER)
+COMPARE = _spec("\0compare", "readonly", _probe, first=1, last=-1, routing=Routing.SCATTER)
 """Like PROBE, for keys of any replica sets."""
-SPAN = _row("\0span", "write", None)
+SPAN = _spec("\0span", "write", None)
 """Arguments: names of attempts as for TRY, followed by the id of the client's node and the client's deadline;
 then a request for the borrower."""
-TRY = _row("\0try", "write", _try, keys_of=_keys_within)
-TRY_READING = _row("\0try_ro", "readonly", _try, keys_of=_keys_within)
+TRY = _spec("\0try", "write", _try, keys_of=_keys_within)
+TRY_READING = _spec("\0try_ro", "readonly", _try, keys_of=_keys_within)
 """Arguments: the name of this attempt, and after a space that of one which it follows; then a request with
 scripts, which the borrower runs if they stray from its declared keys."""
-NEAR = _row("\0near", "write", lambda ks, args: _run(ks, args[2:]), first=1, last=1)
+NEAR = _spec("\0near", "write", lambda ks, args: _run(ks, args[2:]), first=1, last=1)
 """Arguments: a key, then a request without keys that must run at its primary."""
-AWAIT = _row("\0await", "write", _await, first=1, last=1)
+AWAIT = _spec("\0await", "write", _await, first=1, last=1)
 """Blocks until its key is a list."""
 
-_ROWS = (VERSIONS, RECORDS, OWNED, PROBE, TRANSACTION, AS, IN, DROP, COMPARE, SPAN, TRY, TRY_READING, AWAIT)
-INTERNAL: Mapping[bytes, Row] = MappingProxyType(
-    {row.name.encode(): row for row in (*_ROWS, KINDS, NEAR, MOVE, *MEMCACHED_ROWS)}
+_SPECS = (VERSIONS, RECORDS, OWNED, PROBE, TRANSACTION, AS, IN, DROP, COMPARE, SPAN, TRY, TRY_READING, AWAIT)
+INTERNAL: Mapping[bytes, CommandSpec] = MappingProxyType(
+    {spec.name.encode(): spec for spec in (*_SPECS, KINDS, NEAR, MOVE, *MEMCACHED_SPECS)}
 )
 
 
-def may_change(row: Row) -> bool:
+def may_change(spec: CommandSpec) -> bool:
     """Whether a request may change keys. Some reads count as writes only so that the primary serves them."""
-    return row.write and row is not VERSIONS and row is not OWNED
+    return spec.write and spec is not VERSIONS and spec is not OWNED
 
 
-def only_reads(row: Row, args: list[bytes]) -> bool:
+def only_reads(spec: CommandSpec, args: list[bytes]) -> bool:
     """Whether a request is a read, or a wrapper or a transaction with nothing but reads."""
-    while row is AS or row is IN:
-        row, args = inner_of(args[1:])
-    if row.is_module:  # `for_primary` may have made it a write
-        return not (find(args) or row).write
-    if row is not TRANSACTION:
-        return not row.write or _stores_nothing(row, args)
+    while spec is AS or spec is IN:
+        spec, args = inner_of(args[1:])
+    if spec.is_module:  # `for_primary` may have made it a write
+        return not (find(args) or spec).write
+    if spec is not TRANSACTION:
+        return not spec.write or _stores_nothing(spec, args)
     commands = [entry for entry in _decode(args[1])[1] if isinstance(entry, list)]
-    rows = [(INTERNAL.get(entry[0]) or find(entry), entry) for entry in commands]
-    return all(one is None or only_reads(one, entry) for one, entry in rows)
+    specs = [(INTERNAL.get(entry[0]) or find(entry), entry) for entry in commands]
+    return all(one is None or only_reads(one, entry) for one, entry in specs)
 
 
 def unpack(reply: bytes) -> Any:

@@ -18,7 +18,7 @@ from attrs import define, field
 if TYPE_CHECKING:
     from trio_dynomite.cluster.links.link import Link
     from trio_dynomite.cluster.liveness.peer import Peer
-    from trio_dynomite.commands.row import Row
+    from trio_dynomite.commands.spec import CommandSpec
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
 
@@ -35,7 +35,7 @@ class Waiting(Ordered, Protocol):
     order: int
     is_waiting: bool
     tried: list[Peer]
-    row: Row
+    spec: CommandSpec
     args: list[bytes]
 
     def go(self) -> bool:
@@ -202,9 +202,9 @@ class Lanes(dict["ReplicaSet", Lane]):
         """The same for a read, which runs on the primary while keys are watched."""
         return self.is_watching or self.hold(replica_set)
 
-    def hold_command(self, replica_set: ReplicaSet, row: Row) -> bool:
+    def hold_command(self, replica_set: ReplicaSet, spec: CommandSpec) -> bool:
         """The same for a read or a write."""
-        return self.hold(replica_set) if row.write else self.hold_read(replica_set)
+        return self.hold(replica_set) if spec.write else self.hold_read(replica_set)
 
     @property
     def are_busy(self) -> bool:

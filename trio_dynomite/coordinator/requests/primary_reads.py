@@ -19,14 +19,16 @@ from trio_dynomite.model import Level
 from trio_dynomite.protocol.replies import error, is_error
 
 if TYPE_CHECKING:
-    from trio_dynomite.commands.row import Row
+    from trio_dynomite.commands.spec import CommandSpec
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.requests.router import Router
 
 UNCONFIRMED = error("TIMEOUT not enough replicas answered in time")
 
 
-def compares_first(router: Router, row: Row, args: list[bytes], caller: Caller, script: bytes = b"") -> bool:
+def compares_first(
+    router: Router, spec: CommandSpec, args: list[bytes], caller: Caller, script: bytes = b""
+) -> bool:
     """Whether a client's request is such a read, and the write level is not enough for it.
 
     `script` is that of `script_of`."""
@@ -35,24 +37,28 @@ def compares_first(router: Router, row: Row, args: list[bytes], caller: Caller, 
     is_everywhere = reads_everywhere(router, caller)
     if caller.write_level and not is_everywhere:
         return False
-    if row.write:
-        return only_reads(row, args) and bool(row.keys(args))
-    keys = row.keys(args) if is_everywhere or caller.lanes.is_watching else ()
-    may_borrow = row.name in RUNS_SCRIPTS and bool(script or len(keys) > 1)
+    if spec.write:
+        return only_reads(spec, args) and bool(spec.keys(args))
+    keys = spec.keys(args) if is_everywhere or caller.lanes.is_watching else ()
+    may_borrow = spec.name in RUNS_SCRIPTS and bool(script or len(keys) > 1)
     return bool(keys) and (caller.lanes.is_watching or may_borrow)
 
 
 def submit(
-    router: Router, row: Row, args: list[bytes], caller: Caller, run: Callable[[Request], bytes | None]
+    router: Router,
+    spec: CommandSpec,
+    args: list[bytes],
+    caller: Caller,
+    run: Callable[[Request], bytes | None],
 ) -> None:
     """Compare the keys, then `run` the request. The caller's next requests wait for the reply."""
-    request = Request.of(caller, row, args, caller.stall())
+    request = Request.of(caller, spec, args, caller.stall())
 
     def compared(failure: bytes | None) -> None:
         if (reply := failure or run(request)) is not None:
             request.waiter.done(reply)
 
-    compare(router, row.keys(args), caller.read_level, compared)
+    compare(router, spec.keys(args), caller.read_level, compared)
 
 
 def compare(router: Router, keys: list[bytes], level: Level, then: Callable[[bytes | None], None]) -> None:

@@ -11,7 +11,7 @@ from attrs import define, field, frozen
 
 from trio_dynomite.cluster.links.acceptor import Answer
 from trio_dynomite.cluster.replication.batch import Batch, Waiter
-from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.data.stamp import NODE_BITS
 from trio_dynomite.model import Level
 
@@ -79,7 +79,7 @@ class Request:
 
     Whoever takes its waiter with `wait` answers instead: the request then waits no more."""
 
-    row: Row
+    spec: CommandSpec
     args: list[bytes]
     read_level: Level
     write_level: Level
@@ -107,13 +107,13 @@ class Request:
         """None: a request names its keys."""
 
     @classmethod
-    def of(cls, caller: Caller, row: Row, args: list[bytes], waiter: Waiter, **more: Any) -> Self:
+    def of(cls, caller: Caller, spec: CommandSpec, args: list[bytes], waiter: Waiter, **more: Any) -> Self:
         """Make the request of `caller`, with its levels and protocol."""
         deadline_s = caller.deadline_s if isinstance(caller, Request) else 0.0
         source = caller if isinstance(caller, Request) else caller.lanes
-        until_ms = source.until_ms if source is not None and row.write else inf
+        until_ms = source.until_ms if source is not None and spec.write else inf
         return cls(
-            row,
+            spec,
             args,
             *options_of(caller),
             caller.lanes,

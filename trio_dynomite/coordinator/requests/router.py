@@ -9,7 +9,7 @@ from trio_dynomite.coordinator.requests.request import Caller, Request
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.replication.batch import Waiter
-    from trio_dynomite.commands.row import Row
+    from trio_dynomite.commands.spec import CommandSpec
     from trio_dynomite.coordinator.execute import Executor
     from trio_dynomite.coordinator.limits.deadlines import Deadlines
     from trio_dynomite.coordinator.requests.backend import Backend
@@ -37,10 +37,12 @@ class Router(Protocol):
     def are_free(self, keys: list[bytes]) -> bool:
         """Whether no loan keeps commands away from these keys on this node."""
 
-    def submit(self, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+    def submit(self, spec: CommandSpec, args: list[bytes], caller: Caller) -> bytes | None:
         """Route a command."""
 
-    def submit_joint(self, row: Row, args: list[bytes], caller: Caller, script: bytes) -> bytes | None:
+    def submit_joint(
+        self, spec: CommandSpec, args: list[bytes], caller: Caller, script: bytes
+    ) -> bytes | None:
         """Route a request that runs in one step, on any number of keys. `script` is not empty if it may use
         keys that it does not name, and then identifies what does so."""
 
@@ -50,17 +52,27 @@ class Router(Protocol):
     def submit_alone(self, request: Request) -> bytes | None:
         """Like `submit`, for such a request or an earlier one, while no other of its lane is under way."""
 
-    def submit_to(self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+    def submit_to(
+        self, replica_set: ReplicaSet, spec: CommandSpec, args: list[bytes], caller: Caller
+    ) -> bytes | None:
         """Route a command whose keys all belong to `replica_set`."""
 
     def elsewhere(
-        self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller, *, blocks: bool = False
+        self,
+        replica_set: ReplicaSet,
+        spec: CommandSpec,
+        args: list[bytes],
+        caller: Caller,
+        *,
+        blocks: bool = False,
     ) -> bytes | None:
         """Forward a command, or let it wait."""
 
 
-def ask(router: Router, row: Row, args: list[bytes], levels: tuple[Level, Level], waiter: Waiter) -> None:
+def ask(
+    router: Router, spec: CommandSpec, args: list[bytes], levels: tuple[Level, Level], waiter: Waiter
+) -> None:
     """Submit a command of this node itself; `waiter` gets the reply."""
-    reply = router.submit(row, args, Request(row, args, *levels, 2, NO_LANES, waiter))
+    reply = router.submit(spec, args, Request(spec, args, *levels, 2, NO_LANES, waiter))
     if reply is not None:
         waiter.done(reply)

@@ -17,8 +17,8 @@ from attrs import define, field
 from trio_dynomite.cluster.repair.anti_entropy import AntiEntropy
 from trio_dynomite.cluster.replication.batch import Waiter, nothing_done, outcome_unknown
 from trio_dynomite.commands.keys.sort_options import patterns
-from trio_dynomite.commands.memcached.rows import NAMES
-from trio_dynomite.commands.row import Row, Spread
+from trio_dynomite.commands.memcached.specs import NAMES
+from trio_dynomite.commands.spec import CommandSpec, Routing
 from trio_dynomite.coordinator.all_keys import keyspace_commands
 from trio_dynomite.coordinator.multi_key import scatter
 from trio_dynomite.coordinator.multi_key.atomic import CROSS_SLOT, reads_more_keys
@@ -90,7 +90,7 @@ class Asked:
 
     cache: PlainCache
     replica_set: ReplicaSet
-    row: Row
+    spec: CommandSpec
     args: list[bytes]
     level: Level
     waiter: Waiter
@@ -115,10 +115,10 @@ class Asked:
         if reply[0] in ERRORS:
             cache.store.note_error(reply)
             text = reply[1:].split(b"\r", 1)[0].decode("utf-8", "replace")
-            cache.coordinator.executor.on_failed(self.row, text)
-        elif self.row.write and not self.replica_set.is_alone and self.flushes == cache.store.flushes:
-            cache.pass_on(self.replica_set, self.row, self.args, reply, self.keys, found)
-            cache.answer(self.replica_set, self.row, self.args, reply, self.level, self.waiter)
+            cache.coordinator.executor.on_failed(self.spec, text)
+        elif self.spec.write and not self.replica_set.is_alone and self.flushes == cache.store.flushes:
+            cache.pass_on(self.replica_set, self.spec, self.args, reply, self.keys, found)
+            cache.answer(self.replica_set, self.spec, self.args, reply, self.level, self.waiter)
             return
         self.waiter.done(reply)
 
@@ -147,78 +147,82 @@ class PlainCache(Backend):
         ]
         return any([peer.is_neighbour and not (peer.synced or peer.was_refused) for peer in peers])
 
-    def submit(self, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+    def submit(self, spec: CommandSpec, args: list[bytes], caller: Caller) -> bytes | None:
         """Route a command."""
-        if row.has_one_key:
-            return self.submit_to(self.coordinator.table.of_key(args[row.first]), row, args, caller)
-        if row.spread is Spread.KEYSPACE:
-            return keyspace_commands.submit(self.coordinator.walker, row, args, caller)
-        refusal = self._refusal(row, args)
+        if spec.has_one_key:
+            return self.submit_to(self.coordinator.table.of_key(args[spec.first]), spec, args, caller)
+        if spec.routing is Routing.KEYSPACE:
+            return keyspace_commands.submit(self.coordinator.walker, spec, args, caller)
+        refusal = self._refusal(spec, args)
         if refusal is not None:
             return refusal
-        replica_sets = self.coordinator.table.of_keys(row.keys(args))
+        replica_sets = self.coordinator.table.of_keys(spec.keys(args))
         if not replica_sets:
             return _NO_KEYS
-        if len(replica_sets) == 1 or self._are_here(row, replica_sets, caller):
-            return self.submit_to(replica_sets[0], row, args, caller)
-        return CROSS_SLOT if row.spread is Spread.KEY else scatter.submit(self.router, row, args, caller)
+        if len(replica_sets) == 1 or self._are_here(spec, replica_sets, caller):
+            return self.submit_to(replica_sets[0], spec, args, caller)
+        return CROSS_SLOT if spec.routing is Routing.KEY else scatter.submit(self.router, spec, args, caller)
 
-    def _refusal(self, row: Row, args: list[bytes]) -> bytes | None:
-        if row.name.startswith(("eval", "fcall")):
+    def _refusal(self, spec: CommandSpec, args: list[bytes]) -> bytes | None:
+        if spec.name.startswith(("eval", "fcall")):
             return _SCRIPTS
         try:
-            if row.blocking is not None and (row.name not in _MAY_WAIT or row.blocking(args) >= 0):
+            if spec.blocking is not None and (spec.name not in _MAY_WAIT or spec.blocking(args) >= 0):
                 return _BLOCKS
         except CommandError as mistake:
             return error(str(mistake))
-        stores_sorted = row.more_keys is not None and len(row.keys(args)) > 1
+        stores_sorted = spec.more_keys is not None and len(spec.keys(args)) > 1
         if stores_sorted and patterns(args) and len(self.coordinator.table.replica_sets) > 1:
             return CROSS_SLOT  # a replica that lacks a pattern's key would store another list
-        return CROSS_SLOT if reads_more_keys(self.router, row, args) else None
+        return CROSS_SLOT if reads_more_keys(self.router, spec, args) else None
 
-    def _are_here(self, row: Row, replica_sets: list[ReplicaSet], caller: Caller) -> bool:
+    def _are_here(self, spec: CommandSpec, replica_sets: list[ReplicaSet], caller: Caller) -> bool:
         """Whether this node's server can answer a read whose keys have different primaries."""
-        if row.write:
+        if spec.write:
             return False
         lanes = caller.lanes
         return all([one.serves and not (lanes and lanes.hold(one)) for one in replica_sets])
 
-    def submit_to(self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+    def submit_to(
+        self, replica_set: ReplicaSet, spec: CommandSpec, args: list[bytes], caller: Caller
+    ) -> bytes | None:
         """Route a command whose keys all belong to `replica_set`."""
-        if row.write:
+        if spec.write:
             if replica_set.is_ready and not ((lanes := caller.lanes) and lanes.hold(replica_set)):
                 need = replica_set.acks[caller.write_level]
                 if need < 0:
-                    return self._write_rarely(replica_set, row, args, caller, need)
-                return self._ask(replica_set, row, args, caller)
+                    return self._write_rarely(replica_set, spec, args, caller, need)
+                return self._ask(replica_set, spec, args, caller)
         elif caller.read_level:
             return _NO_LEVEL
         elif replica_set.serves and not ((lanes := caller.lanes) and lanes.hold(replica_set)):
-            return self._ask(replica_set, row, args, caller)
-        return self.router.elsewhere(replica_set, row, args, caller)
+            return self._ask(replica_set, spec, args, caller)
+        return self.router.elsewhere(replica_set, spec, args, caller)
 
     def _write_rarely(
-        self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller, need: int
+        self, replica_set: ReplicaSet, spec: CommandSpec, args: list[bytes], caller: Caller, need: int
     ) -> bytes | None:
         if need == VERIFIED:
             return _NO_LEVEL
         if replica_set.is_changing:
-            return self.coordinator.forwarder.until_agreed(replica_set, row, args, caller)
+            return self.coordinator.forwarder.until_agreed(replica_set, spec, args, caller)
         self.coordinator.counters.refused += 1
         return nothing_done(replica_set.write_shortfall[caller.write_level] or "the level cannot be reached")
 
-    def _ask(self, replica_set: ReplicaSet, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
-        refusal = _NO_MEMCACHED if row.name in NAMES else self.load.over_limit()
+    def _ask(
+        self, replica_set: ReplicaSet, spec: CommandSpec, args: list[bytes], caller: Caller
+    ) -> bytes | None:
+        refusal = _NO_MEMCACHED if spec.name in NAMES else self.load.over_limit()
         if refusal is not None:
             return refusal
         data = pack(tuple(args))  # type: ignore[arg-type]
         size, store = len(data), self.store
-        asked = Asked(self, replica_set, row, args, caller.write_level, caller.wait(), size, store.flushes)
+        asked = Asked(self, replica_set, spec, args, caller.write_level, caller.wait(), size, store.flushes)
         self.load.begin(size)
         store.speak(caller.resp)
         store.passed += 1
-        if row.write and not replica_set.is_alone and builds(row, args):
-            asked.keys = keys = row.keys(args)
+        if spec.write and not replica_set.is_alone and builds(spec, args):
+            asked.keys = keys = spec.keys(args)
             store.connection.send_all(probe(keys) + data, len(keys) + 1, asked.replied_all)
         else:
             store.connection.send(data, asked.replied)
@@ -227,11 +231,17 @@ class PlainCache(Backend):
     # Writes: this node is the primary
 
     def answer(
-        self, replica_set: ReplicaSet, row: Row, args: list[bytes], reply: bytes, level: Level, waiter: Waiter
+        self,
+        replica_set: ReplicaSet,
+        spec: CommandSpec,
+        args: list[bytes],
+        reply: bytes,
+        level: Level,
+        waiter: Waiter,
     ) -> None:
         """Reply when the level allows it: our server has run the write, and the replicas get it in this
         turn."""
-        replica_set = self._now(replica_set, row, args)
+        replica_set = self._now(replica_set, spec, args)
         made(waiter, self.coordinator.keyspace.clock.last >> NODE_BITS)
         need = replica_set.acks[level]
         if need > 0 and replica_set.batch.effects:
@@ -244,28 +254,28 @@ class PlainCache(Backend):
     def pass_on(
         self,
         replica_set: ReplicaSet,
-        row: Row,
+        spec: CommandSpec,
         args: list[bytes],
         reply: bytes,
         keys: Sequence[bytes],
         found: Sequence[bytes],
     ) -> None:
         """Send the other replicas what our server has run, if it had any effect."""
-        for piece in pieces(row, args):
-            request = outcome(row, piece, reply, keys, found)
+        for piece in pieces(spec, args):
+            request = outcome(spec, piece, reply, keys, found)
             if request is None:
                 return
-            replica_set = self._now(replica_set, row, args)
+            replica_set = self._now(replica_set, spec, args)
             effects = replica_set.batch.effects
             if not effects:
                 self.coordinator.sender.dirty.append(replica_set)
             # A hint has only the key of its effect, so each further key gets an effect that does nothing.
-            for key in (args[row.first],) if row.has_one_key else row.keys(args):
+            for key in (args[spec.first],) if spec.has_one_key else spec.keys(args):
                 clock = self.coordinator.keyspace.clock.next() >> NODE_BITS
                 effects += (REQUEST, self.store.slot_of(key), key, clock, request, 0)
                 request = _NOTHING
             found = _EXISTS  # the next piece builds on this one
 
-    def _now(self, replica_set: ReplicaSet, row: Row, args: list[bytes]) -> ReplicaSet:
+    def _now(self, replica_set: ReplicaSet, spec: CommandSpec, args: list[bytes]) -> ReplicaSet:
         """Return the current replica set, in case the ring has changed since the request was sent."""
-        return self.coordinator.table.of_key(row.keys(args)[0]) if replica_set.is_retired else replica_set
+        return self.coordinator.table.of_key(spec.keys(args)[0]) if replica_set.is_retired else replica_set

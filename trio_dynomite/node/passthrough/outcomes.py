@@ -15,7 +15,7 @@ from typing import Any
 
 import hiredis
 
-from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.node.passthrough.store import FUNCTION
 
 _REPLACES = ("setex", "psetex", "getset", "mset")
@@ -48,19 +48,19 @@ _ABSENT = b":0\r\n"
 pack = hiredis.pack_command
 
 
-def builds(row: Row, args: list[bytes]) -> bool:
+def builds(spec: CommandSpec, args: list[bytes]) -> bool:
     """Whether the write builds on the existing value."""
-    if row.name == "set":
+    if spec.name == "set":
         return not all([word.upper() in _SET_OPTIONS or word.isdigit() for word in args[_VALUE_AT:]])
-    return row.name not in _AS_IT_IS
+    return spec.name not in _AS_IT_IS
 
 
-def pieces(row: Row, args: list[bytes]) -> list[list[bytes]]:
+def pieces(spec: CommandSpec, args: list[bytes]) -> list[list[bytes]]:
     """Return a write as several if it adds more elements than Lua can pass to one command on a replica."""
-    if len(args) <= _LUA_WORDS or row.name not in _ADDS:
+    if len(args) <= _LUA_WORDS or spec.name not in _ADDS:
         return [args]
     at = _OPTIONS_AT
-    while row.name in ("zadd", "geoadd") and args[at].upper() in _ADD_OPTIONS:
+    while spec.name in ("zadd", "geoadd") and args[at].upper() in _ADD_OPTIONS:
         at += 1
     return [args[:at] + args[start : start + _LUA_WORDS] for start in range(at, len(args), _LUA_WORDS)]
 
@@ -71,13 +71,13 @@ def probe(keys: Sequence[bytes]) -> bytes:
 
 
 def outcome(
-    row: Row, args: list[bytes], reply: bytes, keys: Sequence[bytes], found: Sequence[bytes]
+    spec: CommandSpec, args: list[bytes], reply: bytes, keys: Sequence[bytes], found: Sequence[bytes]
 ) -> bytes | None:
     """Return the encoded request for the other replicas after a successful `reply`; None: there is nothing to
     run.
 
     For a write that builds, `keys` and the replies to their `probe` are given; otherwise they are empty."""
-    run = _outcome(row, args, reply)
+    run = _outcome(spec, args, reply)
     if run is None:
         return None
     if keys:
@@ -86,12 +86,12 @@ def outcome(
     return bytes(pack(tuple(run)))  # type: ignore[arg-type]
 
 
-def _outcome(row: Row, args: list[bytes], reply: bytes) -> Sequence[bytes] | None:
-    if row.name == "spop":
+def _outcome(spec: CommandSpec, args: list[bytes], reply: bytes) -> Sequence[bytes] | None:
+    if spec.name == "spop":
         return _after_spop(args[1], reply)
-    if row.name == "xadd":
+    if spec.name == "xadd":
         return _after_xadd(args, reply)
-    if row.name in _MAY_STORE and not any([word.upper() in _STORES for word in args]):
+    if spec.name in _MAY_STORE and not any([word.upper() in _STORES for word in args]):
         return None
     return args
 

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 import hiredis
 from attrs import define, field
 
-from trio_dynomite.commands.row import OTHER_WRITE, Row
+from trio_dynomite.commands.spec import OTHER_WRITE, CommandSpec
 from trio_dynomite.commands.table import QUICK
 from trio_dynomite.data.databases import MARK
 from trio_dynomite.node.passthrough.backend import PlainCache
@@ -52,7 +52,7 @@ class Replicated:
     at: int
     """The index of its reply. The replies about its keys come before."""
     replica_set: ReplicaSet
-    row: Row
+    spec: CommandSpec
     args: list[bytes]
     keys: Sequence[bytes] = ()
     """The keys to check, if it builds on their values."""
@@ -81,7 +81,7 @@ class Group(Place):
         self.flushes = cache.store.flushes
         self.reply = self.batch = self.reading = self.then = self.messages = None
         self.is_blocked = self.is_unheard = self.writes = False
-        self.session, self.need, self.failure, self.rows = client, 0, b"", ()
+        self.session, self.need, self.failure, self.specs = client, 0, b"", ()
         self.promised, self.requests, self.asked_s = _NONE, requests, cache.turn.mono_s
 
     def replied_one(self, reply: Any) -> None:
@@ -112,7 +112,7 @@ class Group(Place):
             if reply[0] not in ERRORS and not is_flushed:
                 found = replies[replicated.at - len(replicated.keys) : replicated.at]
                 cache.pass_on(
-                    replicated.replica_set, replicated.row, replicated.args, reply, replicated.keys, found
+                    replicated.replica_set, replicated.spec, replicated.args, reply, replicated.keys, found
                 )
         for replicated in reversed(self.replicated):
             if replicated.keys:
@@ -141,11 +141,11 @@ class Group(Place):
 class PassthroughSession(Session):
     """A client's session in this mode."""
 
-    def execute(self, row: Row, args: list[bytes]) -> bytes | None:
+    def execute(self, spec: CommandSpec, args: list[bytes]) -> bytes | None:
         """Run a command, unless this mode does not support it."""
-        if row.name in _REFUSED:
-            return error(_WITHOUT.format(row.name.replace("|", " ").upper()))
-        return Session.execute(self, row, args)
+        if spec.name in _REFUSED:
+            return error(_WITHOUT.format(spec.name.replace("|", " ").upper()))
+        return Session.execute(self, spec, args)
 
     def hears_at_once(self, group: Group) -> bool:
         """Whether the client waits only for `group`, which then leaves the queue."""
@@ -161,28 +161,28 @@ class PassthroughSession(Session):
 
     def _passes_alone(self, args: list[bytes]) -> bool:
         """Send the only command of a read, if it builds on no value: the fast path."""
-        row, server = QUICK.get(args[0]), self.server
-        if row is None or not ((size := len(args)) == row.fixed_arity or size >= row.least_arity):
+        spec, server = QUICK.get(args[0]), self.server
+        if spec is None or not ((size := len(args)) == spec.fixed_arity or size >= spec.least_arity):
             return False
-        if args[row.first] >= MARK:  # the key may need another name
+        if args[spec.first] >= MARK:  # the key may need another name
             return False
-        replica_set = server.coordinator.table.locate(args[row.first])
+        replica_set = server.coordinator.table.locate(args[spec.first])
         replicated: Sequence[Replicated] = ()
-        if row.write:
+        if spec.write:
             is_ours = replica_set.is_ready and not replica_set.acks[self.write_level]
             if not replica_set.is_alone:
                 is_ours, replicated = (
-                    is_ours and not builds(row, args),
-                    (Replicated(0, replica_set, row, args),),
+                    is_ours and not builds(spec, args),
+                    (Replicated(0, replica_set, spec, args),),
                 )
         else:
             is_ours = replica_set.serves
         if not is_ours or not self._may_pass or len(self._queue) > QUEUE_MAX:
             return False
-        self.last_active_s, self.last_command = server.coordinator.turn.mono_s, row.name
+        self.last_active_s, self.last_command = server.coordinator.turn.mono_s, spec.name
         self.commands += 1
         server.statistics.commands += 1
-        server.statistics.tallies.of(row.name).calls += 1
+        server.statistics.tallies.of(spec.name).calls += 1
         self._pass_on(pack(tuple(args)), 1, replicated)  # type: ignore[arg-type]
         return True
 
@@ -211,29 +211,31 @@ class PassthroughSession(Session):
 
     def _count_ours(self, commands: list[list[bytes]], replicated: list[Replicated]) -> int:
         """Return how many commands, from the first, this node's server may run now."""
-        row_of, locate, level = QUICK.get, self.server.coordinator.table.locate, self.write_level
+        spec_of, locate, level = QUICK.get, self.server.coordinator.table.locate, self.write_level
         counts: dict[str, int] = {}
         last, since, at = None, 0, 0
         for at, args in enumerate(commands):
-            row = row_of(args[0])
-            if row is None or not ((size := len(args)) == row.fixed_arity or size >= row.least_arity):
+            spec = spec_of(args[0])
+            if spec is None or not ((size := len(args)) == spec.fixed_arity or size >= spec.least_arity):
                 break
-            if args[row.first] >= MARK:
+            if args[spec.first] >= MARK:
                 break
-            replica_set = locate(args[row.first])
-            if row.write:
+            replica_set = locate(args[spec.first])
+            if spec.write:
                 if not replica_set.is_ready or replica_set.acks[level]:
                     break
                 if not replica_set.is_alone:
                     replicated.append(
-                        Replicated(at, replica_set, row, args, [args[row.first]] if builds(row, args) else ())
+                        Replicated(
+                            at, replica_set, spec, args, [args[spec.first]] if builds(spec, args) else ()
+                        )
                     )
             elif not replica_set.serves:
                 break
-            if row is not last:
+            if spec is not last:
                 if last is not None:
                     counts[last.name] = counts.get(last.name, 0) + at - since
-                last, since = row, at
+                last, since = spec, at
         else:
             at += 1
         if last is not None:

@@ -195,8 +195,8 @@ class PassthroughStore(Store):
     def _drop(self, request: bytes) -> None:
         """Delete the keys of a write that the primary's server accepted and ours refused."""
         args = _unpacked(request)
-        row = find(args)
-        if row is not None and (keys := row.keys(args)):
+        spec = find(args)
+        if spec is not None and (keys := spec.keys(args)):
             self.dropped += 1
             self.connection.send(packed("UNLINK", *keys), self._deleted)
 

@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
 from trio_dynomite.access.log import Entry
-from trio_dynomite.access.rules import CATEGORIES, EVERY_ROW
+from trio_dynomite.access.rules import CATEGORIES, EVERY_SPEC
 from trio_dynomite.access.selector import Selector
 from trio_dynomite.commands.help import documented_help
 from trio_dynomite.commands.numeric import integer_argument
@@ -56,7 +56,7 @@ def acl_cat(session: Session, args: list[bytes]) -> bytes:
     category = args[2].lower().decode("utf-8", "replace")
     if category not in CATEGORIES:
         raise CommandError(f"ERR Unknown category '{quoted(args[2])}'")
-    return bulk_array([name.encode() for name, row in EVERY_ROW.items() if category in row.categories])
+    return bulk_array([name.encode() for name, spec in EVERY_SPEC.items() if category in spec.categories])
 
 
 def acl_setuser(session: Session, args: list[bytes]) -> bytes | None:
@@ -129,12 +129,12 @@ def acl_dryrun(session: Session, args: list[bytes]) -> bytes:
     user, request = session.server.users.find(args[2]), args[3:]
     if user is None:
         raise CommandError(f"ERR User '{text_of(args[2])}' not found")
-    row = find(request)
-    if row is None:
+    spec = find(request)
+    if spec is None:
         raise CommandError(f"ERR Command '{text_of(request[0])}' not found")
-    if not row.takes(len(request)):
-        raise CommandError(wrong_arity(row.name))
-    denial = user.denial(row, request, session.database)
+    if not spec.takes(len(request)):
+        raise CommandError(wrong_arity(spec.name))
+    denial = user.denial(spec, request, session.database)
     return OK if denial is None else bulk(bytes_of(denial.all_words))
 
 

@@ -116,11 +116,11 @@ def latency_histogram(session: Session, args: list[bytes]) -> bytes:
 
 def _named(words: list[bytes]) -> list[str]:
     """Return the requested commands; a container includes all of its subcommands."""
-    rows = [row for word in words if (row := named(word)) is not None]
+    specs = [spec for word in words if (spec := named(word)) is not None]
     names = [
         name
-        for row in rows
-        for name in ([child.name for child in SUBCOMMANDS.get(row.name, {}).values()] or [row.name])
+        for spec in specs
+        for name in ([child.name for child in SUBCOMMANDS.get(spec.name, {}).values()] or [spec.name])
     ]
     return list(dict.fromkeys(names))
 

@@ -1,4 +1,4 @@
-"""The answers to the commands that the server handles itself: one function for each row of
+"""The answers to the commands that the server handles itself: one function for each spec of
 `commands/sessions/`.
 
 An answer is a function `(session, args) → encoded reply`. If the reply comes later, as for PUBLISH, the
@@ -58,4 +58,4 @@ ANSWERS: Mapping[str, Answer] = MappingProxyType(
         "sentinel": sentinel,
     }
 )
-"""The answers by the name of the row."""
+"""The answers by the name of the spec."""

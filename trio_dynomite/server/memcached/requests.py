@@ -1,4 +1,4 @@
-"""Translate the requests of memcached's clients to rows and arguments for the coordinator.
+"""Translate the requests of memcached's clients to specs and arguments for the coordinator.
 
 The session does everything else. A reply that comes later has a place at the end of its queue.
 """
@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
-from trio_dynomite.commands.memcached import rows
+from trio_dynomite.commands.memcached import specs
 from trio_dynomite.commands.memcached.meta import AGAIN, WRITING
-from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.commands.table import TABLE
 from trio_dynomite.protocol.memcached_lines import Request
 from trio_dynomite.protocol.memcached_words import ERROR
@@ -47,22 +47,22 @@ def keys_of(request: Request) -> list[bytes]:
     return [] if request.verb in _WITHOUT_KEYS else request.words[:1]
 
 
-def _getting(row: Row) -> Answer:
+def _getting(spec: CommandSpec) -> Answer:
     def get(session: MemcachedSession, request: Request) -> bytes | None:
         keys = request.words
         if len(keys) == 1:
-            return session.submit(row, [keys[0], _END])
-        return Several(session, row, _END).start([[key, b""] for key in keys])
+            return session.submit(spec, [keys[0], _END])
+        return Several(session, spec, _END).start([[key, b""] for key in keys])
 
     return get
 
 
-def _touching(row: Row) -> Answer:
+def _touching(spec: CommandSpec) -> Answer:
     def get(session: MemcachedSession, request: Request) -> bytes | None:
         exptime, *keys = request.words
         if len(keys) == 1:
-            return session.submit(row, [keys[0], _END, exptime])
-        return Several(session, row, _END).start([[key, b"", exptime] for key in keys])
+            return session.submit(spec, [keys[0], _END, exptime])
+        return Several(session, spec, _END).start([[key, b"", exptime] for key in keys])
 
     return get
 
@@ -72,7 +72,7 @@ def _set(session: MemcachedSession, request: Request) -> bytes | None:
     if request.reply:
         return _refused_data(session, request)
     assert request.data is not None
-    return session.submit(rows.SET, [key, request.data, request.flags, exptime])
+    return session.submit(specs.SET, [key, request.data, request.flags, exptime])
 
 
 def _store(session: MemcachedSession, request: Request) -> bytes | None:
@@ -80,20 +80,20 @@ def _store(session: MemcachedSession, request: Request) -> bytes | None:
         return request.reply
     assert request.data is not None
     key, exptime, *unique = request.words
-    row, item_max = rows.STORING[request.verb], b"%d" % session.service.item_max
-    return session.submit(row, [key, request.data, request.flags, exptime, item_max, *unique])
+    spec, item_max = specs.STORING[request.verb], b"%d" % session.service.item_max
+    return session.submit(spec, [key, request.data, request.flags, exptime, item_max, *unique])
 
 
 def _refused_data(session: MemcachedSession, request: Request) -> bytes:
     """Refuse data that is too large or invalid. Too large data also deletes the previous item, because the
     client no longer wants it."""
     if request.reply.startswith(b"SERVER_ERROR"):
-        intercept(session, lambda: session.submit(rows.DELETE, [request.words[0]]), lambda reply: None)
+        intercept(session, lambda: session.submit(specs.DELETE, [request.words[0]]), lambda reply: None)
     return request.reply
 
 
-def _one(row: Row) -> Answer:
-    return lambda session, request: session.submit(row, request.words)
+def _one(spec: CommandSpec) -> Answer:
+    return lambda session, request: session.submit(spec, request.words)
 
 
 def _flush_all(session: MemcachedSession, request: Request) -> bytes | None:
@@ -107,9 +107,9 @@ def _flush_all(session: MemcachedSession, request: Request) -> bytes | None:
     def done(reply: bytes) -> None:
         places[0].done(reply if is_error(reply) else b"OK\r\n")
 
-    row = TABLE[b"flushdb"]
+    spec = TABLE[b"flushdb"]
     reply = intercept(
-        session, lambda: session.server.coordinator.router.submit(row, [b"flushdb"], session), done
+        session, lambda: session.server.coordinator.router.submit(spec, [b"flushdb"], session), done
     )
     if reply is not None:
         return reply if is_error(reply) else b"OK\r\n"
@@ -126,20 +126,20 @@ def _mg(session: MemcachedSession, request: Request) -> bytes | None:
     """mg: read from the nearest replica, unless it has to write, which may turn out during the read."""
     words = request.words
     if writes(request):
-        return session.apart(lambda: session.submit(rows.MG_WRITING, words))
-    reply = session.apart(lambda: session.submit(rows.MG, words))
+        return session.apart(lambda: session.submit(specs.MG_WRITING, words))
+    reply = session.apart(lambda: session.submit(specs.MG, words))
     if reply is None:
         place = session.last_place()
         place.then = lambda reply: _read_or_write(session, place, words, reply)
         return None
-    return reply if reply != AGAIN else session.apart(lambda: session.submit(rows.MG_WRITING, words))
+    return reply if reply != AGAIN else session.apart(lambda: session.submit(specs.MG_WRITING, words))
 
 
 def _read_or_write(session: MemcachedSession, place: Place, words: list[bytes], reply: bytes) -> None:
     place.then = None
     if reply == AGAIN:
         place.reply = place.reading = None  # the read is over, and counted as that
-        written = intercept(session, lambda: session.submit(rows.MG_WRITING, words), place.done)
+        written = intercept(session, lambda: session.submit(specs.MG_WRITING, words), place.done)
         if written is None:
             return
         place.reply = written
@@ -153,11 +153,11 @@ def _ms(session: MemcachedSession, request: Request) -> bytes | None:
     assert request.data is not None
     key, *flags = request.words
     args = [key, request.data, b"%d" % session.service.item_max, *flags]
-    return session.apart(lambda: session.submit(rows.MS, args))
+    return session.apart(lambda: session.submit(specs.MS, args))
 
 
-def _apart(row: Row) -> Answer:
-    return lambda session, request: session.apart(lambda: session.submit(row, request.words))
+def _apart(spec: CommandSpec) -> Answer:
+    return lambda session, request: session.apart(lambda: session.submit(spec, request.words))
 
 
 def _config(session: MemcachedSession, request: Request) -> bytes:
@@ -166,23 +166,23 @@ def _config(session: MemcachedSession, request: Request) -> bytes:
 
 
 ANSWERS: Mapping[bytes, Answer] = {
-    b"get": _getting(rows.GET),
-    b"bget": _getting(rows.GET),
-    b"gets": _getting(rows.GETS),
-    b"gat": _touching(rows.GAT),
-    b"gats": _touching(rows.GATS),
+    b"get": _getting(specs.GET),
+    b"bget": _getting(specs.GET),
+    b"gets": _getting(specs.GETS),
+    b"gat": _touching(specs.GAT),
+    b"gats": _touching(specs.GATS),
     b"set": _set,
-    **dict.fromkeys(rows.STORING, _store),
-    b"touch": _one(rows.TOUCH),
-    b"delete": _one(rows.DELETE),
-    b"incr": _one(rows.INCR),
-    b"decr": _one(rows.DECR),
+    **dict.fromkeys(specs.STORING, _store),
+    b"touch": _one(specs.TOUCH),
+    b"delete": _one(specs.DELETE),
+    b"incr": _one(specs.INCR),
+    b"decr": _one(specs.DECR),
     b"flush_all": _flush_all,
     b"mg": _mg,
     b"ms": _ms,
-    b"md": _apart(rows.MD),
-    b"ma": _apart(rows.MA),
-    b"me": _one(rows.ME),
+    b"md": _apart(specs.MD),
+    b"ma": _apart(specs.MA),
+    b"me": _one(specs.ME),
     b"version": lambda session, request: information.VERSION_LINE,
     b"stats": lambda session, request: information.stats(session.service, request.words),
     b"config": _config,
@@ -198,7 +198,7 @@ class Several:
     """
 
     session: MemcachedSession
-    row: Row
+    spec: CommandSpec
     end: bytes
     _parts: list[bytes | None] = field(factory=list)
     _missing: int = 0
@@ -209,7 +209,7 @@ class Several:
         self._parts = [None] * len(requests)
         for at, args in enumerate(requests):
             part = intercept(
-                self.session, partial(self.session.submit, self.row, args), partial(self._take, at)
+                self.session, partial(self.session.submit, self.spec, args), partial(self._take, at)
             )
             self._parts[at] = part
             self._missing += part is None

@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING
 
 from attrs import define
 
-from trio_dynomite.commands.memcached.rows import NAMES
-from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.memcached.specs import NAMES
+from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.data.databases import name_of
 from trio_dynomite.errors import ProtocolError, TooMuchInputError
 from trio_dynomite.model import Level
@@ -148,11 +148,11 @@ class MemcachedSession(Paced):
         place.batch = None
         return None
 
-    def submit(self, row: Row, args: list[bytes]) -> bytes | None:
+    def submit(self, spec: CommandSpec, args: list[bytes]) -> bytes | None:
         """Have the coordinator run a command. Return its reply, or None if it comes later."""
         coordinator, name = self.server.coordinator, name_of(0, args[0])
         return coordinator.router.submit_to(
-            coordinator.table.locate(name), row, [NAMES[row.name], name, *args[1:]], self
+            coordinator.table.locate(name), spec, [NAMES[spec.name], name, *args[1:]], self
         )
 
     def wait_for(self, batch: Batch, need: int, reply: bytes) -> None:

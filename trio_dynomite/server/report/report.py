@@ -293,15 +293,15 @@ def _slow(entry: SlowEntry) -> SlowCommand:
 
 
 def _command(args: Sequence[bytes]) -> bytes:
-    row = find(list(args))
-    return args[0].upper() if row is None else row.name.replace("|", " ").upper().encode()
+    spec = find(list(args))
+    return args[0].upper() if spec is None else spec.name.replace("|", " ").upper().encode()
 
 
 def _first_key(args: Sequence[bytes]) -> bytes:
     """Return the first key; nothing if it is unknown, because the log has only some of the arguments."""
-    row = find(list(args))
+    spec = find(list(args))
     try:
-        keys = [] if row is None else row.keys(list(args))
+        keys = [] if spec is None else spec.keys(list(args))
     except (CommandError, LookupError, ValueError):
         return b""
     return keys[0] if keys and keys[0] != REDACTED else b""

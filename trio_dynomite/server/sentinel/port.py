@@ -152,8 +152,8 @@ class SentinelSession:
                 raise CommandError(
                     f"ERR unknown command '{quoted(args[0])}', since this port is only a Sentinel"
                 )
-            if (row := find(args)) is not None and not row.takes(len(args)):
-                raise CommandError(wrong_arity(row.name))
+            if (spec := find(args)) is not None and not spec.takes(len(args)):
+                raise CommandError(wrong_arity(spec.name))
             return _COMMANDS[word](self, args)
         except CommandError as refusal:
             return replies.error(str(refusal))

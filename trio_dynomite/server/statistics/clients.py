@@ -89,9 +89,9 @@ class Statistics:
 
     def _was_slow(self, session: Client, name: str, args: list[bytes], seconds: float) -> None:
         now_s, usec = self.turn.now_ms // 1000, int(seconds * 1e6)
-        row = named(name.encode())
-        is_fast = row is not None and "fast" in row.flags
-        if row is not None and "skip_commandlog" in row.flags:
+        spec = named(name.encode())
+        is_fast = spec is not None and "fast" in spec.flags
+        if spec is not None and "skip_commandlog" in spec.flags:
             return
         self.latency.add("fast-command" if is_fast else "command", now_s, usec // 1000)
         self.slowlog.add(now_s, usec, redacted(name, args), session.address, session.name)

@@ -11,8 +11,8 @@ from typing import Any
 import hiredis
 from attrs import frozen
 
-from trio_dynomite.commands.module_rows import rows_of
-from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.module_specs import specs_of
+from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.data.record import COUNTS, Record
 from trio_dynomite.data.stamp import STAMP_BYTES
 from trio_dynomite.errors import ProtocolError
@@ -31,11 +31,11 @@ OTHER_PROTOCOL = (packed("HELLO", "3"), packed("HELLO", "2"))
 """The requests that switch to RESP3 and back to RESP2."""
 
 
-def commands_step(on_known: Callable[[list[Row]], None]) -> Step:
+def commands_step(on_known: Callable[[list[CommandSpec]], None]) -> Step:
     """Return the step that asks for the commands of modules. A server that does not answer has none."""
 
     def known(reply: bytes) -> str:
-        on_known([] if failed(reply) else rows_of(value_in(reply)))
+        on_known([] if failed(reply) else specs_of(value_in(reply)))
         return ""
 
     return Step(packed("COMMAND"), known)

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from tests.keyspace import listen
-from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.errors import CommandError
 
 from .conftest import Node
@@ -47,8 +47,8 @@ def test_writes_of_a_failing_script_stay(node: Node) -> None:
 
 
 def test_a_script_is_refused_keys_that_it_may_not_touch(make_node: Callable[..., Node]) -> None:
-    def may_touch(row: Row, args: list[bytes]) -> str | None:
-        return "ERR not here" if b"far" in row.keys(args) else None
+    def may_touch(spec: CommandSpec, args: list[bytes]) -> str | None:
+        return "ERR not here" if b"far" in spec.keys(args) else None
 
     node = make_node(calls={"may_touch": may_touch})
     assert (
@@ -72,8 +72,8 @@ def test_forbidden_commands_are_refused_in_scripts(make_node: Callable[..., Node
 
 
 def test_node_commands_in_a_script_go_to_the_hosts_callback(make_node: Callable[..., Node]) -> None:
-    def beyond(row: Row, args: list[bytes], resp: int) -> bytes:
-        if row.name != "time":
+    def beyond(spec: CommandSpec, args: list[bytes], resp: int) -> bytes:
+        if spec.name != "time":
             raise CommandError("ERR not that")
         return b"*2\r\n$1\r\n7\r\n$1\r\n8\r\n"
 
@@ -106,7 +106,7 @@ def test_a_script_with_the_no_cluster_flag_runs(node: Node) -> None:
 
 
 def test_a_script_cannot_catch_an_internal_error(make_node: Callable[..., Node]) -> None:
-    def beyond(row: Row, args: list[bytes], resp: int) -> bytes:
+    def beyond(spec: CommandSpec, args: list[bytes], resp: int) -> bytes:
         raise ZeroDivisionError
 
     node = make_node(calls={"beyond": beyond})

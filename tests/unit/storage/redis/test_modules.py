@@ -5,7 +5,7 @@ from typing import Any
 from tests.unit.storage.redis.node import NOW, SLOT_OF, RemoteNode
 from tests.unit.storage.redis.sync_connection import SyncConnection
 from trio_dynomite.commands.dump.dump import decode, sealed
-from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.data.opaque import OpaqueBody
 from trio_dynomite.data.record import is_live
 from trio_dynomite.storage.redis.heads import decode_head, encode_head, listed_head
@@ -151,7 +151,7 @@ def test_blocking_command_is_wrapped_in_a_transaction_so_that_it_cannot_block(wi
 
 
 def test_a_server_without_modules_or_permission_has_no_module_commands(wire: SyncConnection) -> None:
-    found: list[list[Row]] = []
+    found: list[list[CommandSpec]] = []
     step, answers = commands_step(found.append), list[bytes]()
     wire.send(step.request, answers.append)
     wire.pump()

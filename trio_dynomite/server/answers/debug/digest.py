@@ -68,9 +68,9 @@ class Digest:
 
     def _add(self, keys: list[bytes]) -> bytes | None:
         """Add keys to the checksum. Return the error of one that cannot be read."""
-        row, records = lookup([b"DUMP", b""]), self.coordinator.store.records[self._slot]
+        spec, records = lookup([b"DUMP", b""]), self.coordinator.store.records[self._slot]
         for key in keys:
-            dumped = self.coordinator.executor.execute(row, [b"DUMP", key], 2)
+            dumped = self.coordinator.executor.execute(spec, [b"DUMP", key], 2)
             if is_error(dumped):
                 return dumped
             if dumped != b"$-1\r\n":

@@ -36,13 +36,13 @@ class Population:
 
     def go_on(self) -> None:
         """Create the next few hundred keys."""
-        row = TABLE[b"setnx"]
+        spec = TABLE[b"setnx"]
         end = min(self.count, self.made + _A_TURN)
         self.unanswered = end - self.made + 1
         for number in range(self.made, end):
             value = (_VALUE % number).ljust(self.size, b"\0")
             args = [b"SETNX", b"%b:%d" % (self.prefix, number), value]
-            ask(self.coordinator.router, row, args, (self.write_level, self.write_level), self)
+            ask(self.coordinator.router, spec, args, (self.write_level, self.write_level), self)
         self.made = end
         self.done(OK)
 

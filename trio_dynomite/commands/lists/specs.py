@@ -1,10 +1,10 @@
-"""The rows of the commands on lists.
+"""The specs of the commands on lists.
 
 Flags, arities, key positions and categories are Valkey 9.1's own (its COMMAND INFO).
 """
 
 from trio_dynomite.commands.lists import lists, moves, search
-from trio_dynomite.commands.row import NO_KEYS, Row, keys_after, row
+from trio_dynomite.commands.spec import NO_KEYS, CommandSpec, keys_after, spec
 from trio_dynomite.commands.timeouts import seconds
 
 _TWO_KEYS = (1, 2, 1)
@@ -23,25 +23,25 @@ def _last_timeout(args: list[bytes]) -> float:
     return seconds(args[-1])
 
 
-LIST_ROWS: tuple[Row, ...] = (
-    row("lpush", -3, "write denyoom fast", _FAST, lists.lpush),
-    row("rpush", -3, "write denyoom fast", _FAST, lists.rpush),
-    row("lpushx", -3, "write denyoom fast", _FAST, lists.lpushx),
-    row("rpushx", -3, "write denyoom fast", _FAST, lists.rpushx),
-    row("lpop", -2, "write fast", _FAST, lists.lpop),
-    row("rpop", -2, "write fast", _FAST, lists.rpop),
-    row("llen", 2, "readonly fast", "read list fast", lists.llen),
-    row("lindex", 3, "readonly", _READ, lists.lindex),
-    row("lset", 4, "write denyoom", _WRITE, lists.lset),
-    row("lrange", 4, "readonly", _READ, lists.lrange),
-    row("ltrim", 4, "write", _WRITE, lists.ltrim),
-    row("linsert", 5, "write denyoom", _WRITE, search.linsert),
-    row("lrem", 4, "write", _WRITE, search.lrem),
-    row("lpos", -3, "readonly", _READ, search.lpos),
-    row("lmove", 5, "write denyoom", _WRITE, moves.lmove, keys=_TWO_KEYS),
-    row("rpoplpush", 3, "write denyoom", _WRITE, moves.rpoplpush, keys=_TWO_KEYS),
-    row("lmpop", -4, "write movablekeys", _WRITE, moves.lmpop, keys=NO_KEYS, keys_of=keys_after(1)),
-    row(
+LIST_SPECS: tuple[CommandSpec, ...] = (
+    spec("lpush", -3, "write denyoom fast", _FAST, lists.lpush),
+    spec("rpush", -3, "write denyoom fast", _FAST, lists.rpush),
+    spec("lpushx", -3, "write denyoom fast", _FAST, lists.lpushx),
+    spec("rpushx", -3, "write denyoom fast", _FAST, lists.rpushx),
+    spec("lpop", -2, "write fast", _FAST, lists.lpop),
+    spec("rpop", -2, "write fast", _FAST, lists.rpop),
+    spec("llen", 2, "readonly fast", "read list fast", lists.llen),
+    spec("lindex", 3, "readonly", _READ, lists.lindex),
+    spec("lset", 4, "write denyoom", _WRITE, lists.lset),
+    spec("lrange", 4, "readonly", _READ, lists.lrange),
+    spec("ltrim", 4, "write", _WRITE, lists.ltrim),
+    spec("linsert", 5, "write denyoom", _WRITE, search.linsert),
+    spec("lrem", 4, "write", _WRITE, search.lrem),
+    spec("lpos", -3, "readonly", _READ, search.lpos),
+    spec("lmove", 5, "write denyoom", _WRITE, moves.lmove, keys=_TWO_KEYS),
+    spec("rpoplpush", 3, "write denyoom", _WRITE, moves.rpoplpush, keys=_TWO_KEYS),
+    spec("lmpop", -4, "write movablekeys", _WRITE, moves.lmpop, keys=NO_KEYS, keys_of=keys_after(1)),
+    spec(
         "blpop",
         -3,
         "write blocking",
@@ -50,7 +50,7 @@ LIST_ROWS: tuple[Row, ...] = (
         keys=_ALL_BUT_TIMEOUT,
         blocking=_last_timeout,
     ),
-    row(
+    spec(
         "brpop",
         -3,
         "write blocking",
@@ -59,7 +59,7 @@ LIST_ROWS: tuple[Row, ...] = (
         keys=_ALL_BUT_TIMEOUT,
         blocking=_last_timeout,
     ),
-    row(
+    spec(
         "blmove",
         6,
         "write denyoom blocking",
@@ -68,7 +68,7 @@ LIST_ROWS: tuple[Row, ...] = (
         keys=_TWO_KEYS,
         blocking=_last_timeout,
     ),
-    row(
+    spec(
         "brpoplpush",
         4,
         "write denyoom blocking",
@@ -77,7 +77,7 @@ LIST_ROWS: tuple[Row, ...] = (
         keys=_TWO_KEYS,
         blocking=_last_timeout,
     ),
-    row(
+    spec(
         "blmpop",
         -5,
         "write blocking movablekeys",

@@ -1,16 +1,16 @@
-"""The rows of the commands on HyperLogLogs.
+"""The specs of the commands on HyperLogLogs.
 
 Flags, arities, key positions and categories are Valkey 9.1's own (its COMMAND INFO).
 """
 
 from trio_dynomite.commands.hyperloglogs import hyperloglogs as commands
-from trio_dynomite.commands.row import AFTER_SUBCOMMAND, NO_KEYS, Gather, Row, Spread, row
+from trio_dynomite.commands.spec import AFTER_SUBCOMMAND, NO_KEYS, CommandSpec, Gather, Routing, spec
 
 _ALL_KEYS = (1, -1, 1)
 
-HYPERLOGLOG_ROWS: tuple[Row, ...] = (
-    row("pfadd", -2, "write denyoom fast", "write hyperloglog fast", commands.pfadd),
-    row(
+HYPERLOGLOG_SPECS: tuple[CommandSpec, ...] = (
+    spec("pfadd", -2, "write denyoom fast", "write hyperloglog fast", commands.pfadd),
+    spec(
         "pfcount",
         -2,
         "readonly",
@@ -19,7 +19,7 @@ HYPERLOGLOG_ROWS: tuple[Row, ...] = (
         keys=_ALL_KEYS,
         gather=Gather.READS,
     ),
-    row(
+    spec(
         "pfmerge",
         -2,
         "write denyoom",
@@ -28,7 +28,7 @@ HYPERLOGLOG_ROWS: tuple[Row, ...] = (
         keys=_ALL_KEYS,
         gather=Gather.ALL_BUT_FIRST,
     ),
-    row(
+    spec(
         "pfdebug",
         3,
         "write denyoom admin",
@@ -36,13 +36,13 @@ HYPERLOGLOG_ROWS: tuple[Row, ...] = (
         commands.pfdebug,
         keys=AFTER_SUBCOMMAND,
     ),
-    row(
+    spec(
         "pfselftest",
         1,
         "admin",
         "hyperloglog admin slow dangerous",
         commands.pfselftest,
         keys=NO_KEYS,
-        spread=Spread.SESSION,
+        routing=Routing.SESSION,
     ),
 )

@@ -1,4 +1,4 @@
-"""Make rows for the commands of modules from a storage server's reply to COMMAND.
+"""Make specs for the commands of modules from a storage server's reply to COMMAND.
 
 The cluster only routes these commands: it finds keys by the server's key specifications, and the server that
 has the keys runs the command (`coordinator/remote/modules.py`).
@@ -10,11 +10,11 @@ from typing import Any
 from trio_dynomite.commands.key_places import keys_with_flags
 from trio_dynomite.commands.keyspace import Keyspace
 from trio_dynomite.commands.reference import learn_specs
-from trio_dynomite.commands.row import Row, Spread
+from trio_dynomite.commands.spec import CommandSpec, Routing
 from trio_dynomite.errors import CommandError
 
 MODULE = "module"
-"""The flag of these rows."""
+"""The flag of these specs."""
 _FLAGS = frozenset(["readonly", "write", "denyoom", "admin", "blocking", "fast", "movablekeys", MODULE])
 _OWN_FLAGS = frozenset(["noscript", "no_multi"])
 """Its answer comes in a later turn, so nothing may need it in this one."""
@@ -25,52 +25,57 @@ _SEARCH, _SUGGESTIONS = "ft.", "ft.sug"
 _NAME, _ARITY, _FLAGS_AT, _FIRST, _LAST, _STEP, _CATEGORIES, _TIPS, _SPECS, _CHILDREN = range(10)
 
 
-def rows_of(reply: Iterable[Any]) -> list[Row]:
-    """The rows of all modules' commands in COMMAND's answer, those of subcommands as `parent|child`."""
-    rows: list[Row] = []
+def specs_of(reply: Iterable[Any]) -> list[CommandSpec]:
+    """The specs of all modules' commands in COMMAND's answer, those of subcommands as `parent|child`."""
+    specs: list[CommandSpec] = []
     for entry in reply:
         if MODULE in _words(entry[_FLAGS_AT]):
-            rows.append(_row(entry))
-            rows += [_row(child) for child in entry[_CHILDREN] or ()]
-    return rows
+            specs.append(_spec(entry))
+            specs += [_spec(child) for child in entry[_CHILDREN] or ()]
+    return specs
 
 
-def _row(entry: list[Any]) -> Row:
+def _spec(entry: list[Any]) -> CommandSpec:
     name = entry[_NAME].decode("utf-8", "replace").lower()
     flags = _words(entry[_FLAGS_AT]) & _FLAGS
     has_keys = not name.startswith(_SEARCH) or name.startswith(_SUGGESTIONS)
-    specs = [_spec(spec, flags) for spec in entry[_SPECS] or ()] if has_keys else []
-    if any([_UNKNOWN in (spec["begin_search"]["type"], spec["find_keys"]["type"]) for spec in specs]):
-        specs = []
-    learn_specs(name, specs)
+    key_specs = [_key_spec(key_spec, flags) for key_spec in entry[_SPECS] or ()] if has_keys else []
+    if any(
+        [
+            _UNKNOWN in (key_spec["begin_search"]["type"], key_spec["find_keys"]["type"])
+            for key_spec in key_specs
+        ]
+    ):
+        key_specs = []
+    learn_specs(name, key_specs)
     is_simple = "movablekeys" not in flags and has_keys
-    row = Row(
+    spec = CommandSpec(
         name=name,
         arity=entry[_ARITY],
         flags=frozenset((*flags, *_OWN_FLAGS, MODULE)),  # type: ignore[arg-type]  # as in `internal`
         first=entry[_FIRST] if is_simple else 0,
         last=entry[_LAST] if is_simple else 0,
         step=entry[_STEP] or 1,
-        spread=Spread.KEY,
+        routing=Routing.KEY,
         handler=_not_here,
         categories=("write",) if "write" in flags else ("read",),
     )
-    if not is_simple and specs:
-        row.keys_of = lambda args: [key for key, _ in keys_with_flags(row, args)]
-    return row
-
-
-def knows_its_keys(row: Row) -> bool:
-    """Whether the keys of requests can be found. Some commands need a function of the module for that."""
-    return "movablekeys" not in row.flags or row.keys_of is not None
-
-
-def _spec(reply: list[Any], flags: frozenset[str]) -> dict[str, Any]:
-    """A key specification as `reference` keeps them. A command that only reads may not say so of its keys."""
-    spec: dict[str, Any] = _named(reply)
-    if "readonly" in flags and "not_key" not in spec["flags"]:
-        spec["flags"] = _READ_ONLY
+    if not is_simple and key_specs:
+        spec.keys_of = lambda args: [key for key, _ in keys_with_flags(spec, args)]
     return spec
+
+
+def knows_its_keys(spec: CommandSpec) -> bool:
+    """Whether the keys of requests can be found. Some commands need a function of the module for that."""
+    return "movablekeys" not in spec.flags or spec.keys_of is not None
+
+
+def _key_spec(reply: list[Any], flags: frozenset[str]) -> dict[str, Any]:
+    """A key specification as `reference` keeps them. A command that only reads may not say so of its keys."""
+    key_spec: dict[str, Any] = _named(reply)
+    if "readonly" in flags and "not_key" not in key_spec["flags"]:
+        key_spec["flags"] = _READ_ONLY
+    return key_spec
 
 
 def _named(reply: Any) -> Any:

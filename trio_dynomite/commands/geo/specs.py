@@ -1,4 +1,4 @@
-"""The rows of the commands on positions.
+"""The specs of the commands on positions.
 
 Flags, arities, key positions and categories are Valkey 9.1's own (its COMMAND INFO).
 """
@@ -6,7 +6,7 @@ Flags, arities, key positions and categories are Valkey 9.1's own (its COMMAND I
 from collections.abc import Callable
 
 from trio_dynomite.commands.geo import geo, search
-from trio_dynomite.commands.row import Gather, Row, row
+from trio_dynomite.commands.spec import CommandSpec, Gather, spec
 
 _TWO_KEYS = (1, 2, 1)
 _READ = "read geo slow"
@@ -15,7 +15,7 @@ _STORES = (b"STORE", b"STOREDIST")
 
 
 def _source_and_target(options: int) -> Callable[[list[bytes]], list[bytes]]:
-    """Make a `Row.keys_of` that returns the key to read and the last one to store in, after `options`
+    """Make a `CommandSpec.keys_of` that returns the key to read and the last one to store in, after `options`
     arguments."""
 
     def keys(args: list[bytes]) -> list[bytes]:
@@ -29,13 +29,13 @@ def _source_and_target(options: int) -> Callable[[list[bytes]], list[bytes]]:
     return keys
 
 
-GEO_ROWS: tuple[Row, ...] = (
-    row("geoadd", -5, "write denyoom", _WRITE, geo.geoadd),
-    row("geopos", -2, "readonly", _READ, geo.geopos),
-    row("geohash", -2, "readonly", _READ, geo.geohash),
-    row("geodist", -4, "readonly", _READ, geo.geodist),
-    row("geosearch", -7, "readonly", _READ, search.geosearch),
-    row(
+GEO_SPECS: tuple[CommandSpec, ...] = (
+    spec("geoadd", -5, "write denyoom", _WRITE, geo.geoadd),
+    spec("geopos", -2, "readonly", _READ, geo.geopos),
+    spec("geohash", -2, "readonly", _READ, geo.geohash),
+    spec("geodist", -4, "readonly", _READ, geo.geodist),
+    spec("geosearch", -7, "readonly", _READ, search.geosearch),
+    spec(
         "geosearchstore",
         -8,
         "write denyoom",
@@ -44,7 +44,7 @@ GEO_ROWS: tuple[Row, ...] = (
         keys=_TWO_KEYS,
         gather=Gather.ALL_BUT_FIRST,
     ),
-    row(
+    spec(
         "georadius",
         -6,
         "write denyoom movablekeys",
@@ -53,8 +53,8 @@ GEO_ROWS: tuple[Row, ...] = (
         keys_of=_source_and_target(6),
         gather=Gather.ALL_BUT_LAST,
     ),
-    row("georadius_ro", -6, "readonly", _READ, search.georadius_ro),
-    row(
+    spec("georadius_ro", -6, "readonly", _READ, search.georadius_ro),
+    spec(
         "georadiusbymember",
         -5,
         "write denyoom movablekeys",
@@ -63,5 +63,5 @@ GEO_ROWS: tuple[Row, ...] = (
         keys_of=_source_and_target(5),
         gather=Gather.ALL_BUT_LAST,
     ),
-    row("georadiusbymember_ro", -5, "readonly", _READ, search.georadiusbymember_ro),
+    spec("georadiusbymember_ro", -5, "readonly", _READ, search.georadiusbymember_ro),
 )

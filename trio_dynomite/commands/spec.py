@@ -1,6 +1,6 @@
-"""Define the rows of the command table.
+"""Define the specs in the command table.
 
-A row has the name, the arity, the flags, the positions of the keys and how the command spreads over the
+A spec has the name, the arity, the flags, the positions of the keys and how the command spreads over the
 cluster. A command is a plain function `(keyspace, args) -> encoded reply`. It runs on ONE node and sees only
 the keys of its arguments.
 """
@@ -16,7 +16,7 @@ from trio_dynomite.commands.numeric import parse_int64
 from trio_dynomite.errors import CommandError
 
 
-class Spread(enum.Enum):
+class Routing(enum.Enum):
     """How a command reaches the nodes that hold its keys."""
 
     KEY = "key"  # all keys in one slot; one node runs it
@@ -52,7 +52,7 @@ Handler = Callable[[Keyspace, list[bytes]], bytes]
 
 
 @define(kw_only=True)
-class Row:
+class CommandSpec:
     """One command of the table (https://redis.io/docs/latest/commands/command/)."""
 
     name: str
@@ -67,9 +67,9 @@ class Row:
     """Index of the last key; negative counts from the end."""
     step: int = 1
     """Distance between keys."""
-    spread: Spread = Spread.KEY
+    routing: Routing = Routing.KEY
     handler: Handler | None = None
-    """None for SESSION and KEYSPACE rows: the server and the coordinator answer those."""
+    """None for SESSION and KEYSPACE specs: the server and the coordinator answer those."""
     categories: tuple[str, ...] = ()
     """ACL categories without the @."""
     keys_of: Callable[[list[bytes]], list[bytes]] | None = None
@@ -109,7 +109,7 @@ class Row:
         self.is_module = "module" in self.flags
         self.fixed_arity = max(self.arity, 0)
         self.least_arity = -self.arity if self.arity < 0 else 1 << 30
-        one_key = self.spread is Spread.KEY and self.first == self.last > 0
+        one_key = self.routing is Routing.KEY and self.first == self.last > 0
         self.has_one_key = one_key and not (self.keys_of or self.blocking or self.more_keys or self.is_module)
         self.may_slice = self.has_one_key or self.name == "xread"
 
@@ -148,7 +148,7 @@ NO_KEYS = (0, 0, 0)
 AFTER_SUBCOMMAND = (2, 2, 1)
 
 
-def row(
+def spec(
     name: str,
     arity: int,
     flags: str,
@@ -156,23 +156,23 @@ def row(
     handler: Handler | None = None,
     *,
     keys: tuple[int, int, int] = ONE_KEY,
-    spread: Spread = Spread.KEY,
+    routing: Routing = Routing.KEY,
     keys_of: Callable[[list[bytes]], list[bytes]] | None = None,
     gather: Gather = Gather.NO,
     more_keys: Callable[[Keyspace, list[bytes]], list[bytes]] | None = None,
     blocking: Callable[[list[bytes]], float] | None = None,
     waits_if: Callable[[list[bytes]], bool] | None = None,
-) -> Row:
-    """A row, with flags and categories as words, and `keys` the first, the last and the step between."""
+) -> CommandSpec:
+    """A spec, with flags and categories as words, and `keys` the first, the last and the step between."""
     first, last, step = keys
-    return Row(
+    return CommandSpec(
         name=name,
         arity=arity,
         flags=frozenset(flags.split()),  # type: ignore[arg-type]  # mypy knows no generic converter
         first=first,
         last=last,
         step=step,
-        spread=spread,
+        routing=routing,
         handler=handler,
         categories=tuple(categories.split()),
         keys_of=keys_of,
@@ -184,7 +184,7 @@ def row(
 
 
 def keys_after(at: int, step: int = 1) -> Callable[[list[bytes]], list[bytes]]:
-    """A `Row.keys_of` for keys of which `args[at]` says the number, each with `step - 1` other arguments."""
+    """A `CommandSpec.keys_of` for keys whose number is `args[at]`, each with `step - 1` other arguments."""
 
     def keys_of(args: list[bytes]) -> list[bytes]:
         count = (parse_int64(args[at]) or 0) if len(args) > at else 0
