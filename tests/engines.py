@@ -9,8 +9,8 @@ from hypothesis import settings
 
 from trio_dynomite.data.record import COUNTS, has_body
 from trio_dynomite.storage.memory import MemoryStore
+from trio_dynomite.storage.rocksdb.containers import BODIES, DiskContainers
 from trio_dynomite.storage.rocksdb.opening import Tuning
-from trio_dynomite.storage.rocksdb.shelf import BODIES, DiskShelf
 from trio_dynomite.storage.rocksdb.store import RocksStore, open_store
 from trio_dynomite.storage.store import Store
 
@@ -54,6 +54,8 @@ def litter(store: Store) -> list[bytes]:
         return []
     store.commit()
     records = [record for slot in store.records if len(slot) for record in slot.values()]
-    found = [record[COUNTS].shelf for record in records if has_body(record)]
-    shelves = {shelf.prefix for shelf in found if isinstance(shelf, DiskShelf)}
-    return [key for key, _ in store.disk.area(BODIES).walk() if key[: len(BODIES) + 2 + 6] not in shelves]
+    found = [record[COUNTS].containers for record in records if has_body(record)]
+    all_containers = {containers.prefix for containers in found if isinstance(containers, DiskContainers)}
+    return [
+        key for key, _ in store.disk.area(BODIES).walk() if key[: len(BODIES) + 2 + 6] not in all_containers
+    ]

@@ -70,9 +70,9 @@ def answer(head: Record, kind: str, native: bytes, cells: list[bytes] = []) -> b
 
 def collection(kind: str) -> bytes:
     """Return the reply for a collection with one element."""
-    from trio_dynomite.data.cells import ShelvedCells
+    from trio_dynomite.data.cells import PythonCells
 
-    body, value = ShelvedCells(kind), float(TOLD[kind]) if kind == "zset" else TOLD[kind]
+    body, value = PythonCells(kind), float(TOLD[kind]) if kind == "zset" else TOLD[kind]
     cell: Record = (STAMP, value, 0, 0, None)
     body.put(b"member", cell)
     native = [b"member", TOLD[kind]] if TOLD[kind] else [b"member"]

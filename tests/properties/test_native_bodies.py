@@ -11,7 +11,7 @@ from sortedcontainers import SortedDict
 
 from tests.search import TIMES
 from trio_dynomite.data.buckets import PLACE_MASK, place
-from trio_dynomite.data.cells import HASH, PARTS_FROM, SET, SORTED_SET, Cells, ShelvedCells, unpack_cells
+from trio_dynomite.data.cells import HASH, PARTS_FROM, SET, SORTED_SET, Cells, PythonCells, unpack_cells
 from trio_dynomite.data.digests import SUM_MASK
 from trio_dynomite.data.entry_id import ID_MAX
 from trio_dynomite.data.ranges import ROOT, RangeReader, branches_of
@@ -98,7 +98,7 @@ def assert_same(native: Cells, python: Cells, rng: Random, *, has_order: bool) -
 @pytest.mark.parametrize("names", [6, 100, 750])
 @pytest.mark.parametrize("kind", KINDS)
 def test_native_cells_equal_pythons(kind: str, names: int, seed: int) -> None:
-    rng, native, python = Random(seed), NativeCells(kind), ShelvedCells(kind)
+    rng, native, python = Random(seed), NativeCells(kind), PythonCells(kind)
     for dead_share in (0.05, 0.5, 1, 0.2):
         for _ in range(max(100, 2 * names)):
             element, cell = an_element(rng.randrange(names)), a_cell(kind, rng, dead_share)
@@ -109,7 +109,7 @@ def test_native_cells_equal_pythons(kind: str, names: int, seed: int) -> None:
             assert numbers(native) == numbers(python)
         assert_same(native, python, rng, has_order=names <= 100)
         assert native.sweep(1005) == python.sweep(1005)
-    other, reset = ShelvedCells(kind), rng.choice([0, (1 << 88) + 1])
+    other, reset = PythonCells(kind), rng.choice([0, (1 << 88) + 1])
     for element, cell in list(python.cells.items()):
         other.put(rng.choice([element, element + b"!"]), rng.choice([cell, a_cell(kind, rng, 0.3)]))
     for body in (native, python):
@@ -119,7 +119,7 @@ def test_native_cells_equal_pythons(kind: str, names: int, seed: int) -> None:
 
 
 def test_large_native_sorted_set_equals_pythons_while_it_shrinks() -> None:
-    rng, native, python = Random(1), NativeCells(SORTED_SET), ShelvedCells(SORTED_SET)
+    rng, native, python = Random(1), NativeCells(SORTED_SET), PythonCells(SORTED_SET)
     members = [b"%d" % number for number in range(PARTS_FROM + 500)]
     for at, member in enumerate(members):
         for body in (native, python):
@@ -135,16 +135,16 @@ def test_large_native_sorted_set_equals_pythons_while_it_shrinks() -> None:
 
 
 def test_a_large_body_is_freed_in_steps() -> None:
-    shelf, body = NativeBodies(), NativeCells(SET)
+    containers, body = NativeBodies(), NativeCells(SET)
     for number in range(50_000):
         body.put(b"%d" % number, (1, b"", 0, 0, None))
-    while shelf.free_garbage():
+    while containers.free_garbage():
         pass
     del body
-    assert [shelf.free_garbage(), shelf.free_garbage()] == [True, False]
+    assert [containers.free_garbage(), containers.free_garbage()] == [True, False]
 
 
-@pytest.mark.parametrize("make", [ShelvedCells, NativeCells], ids=["python", "native"])
+@pytest.mark.parametrize("make", [PythonCells, NativeCells], ids=["python", "native"])
 def test_scans_and_samples_of_a_set_return_no_tombstones(make: Any) -> None:
     body, live = make(SET), [b"live%d" % number for number in range(200)]
     for member in [*live, *[b"gone%d" % number for number in range(3000)]]:
@@ -159,8 +159,8 @@ def test_scans_and_samples_of_a_set_return_no_tombstones(make: Any) -> None:
 
 @pytest.mark.parametrize("seed", SEEDS)
 def test_a_native_sequence_equals_a_deque(seed: int) -> None:
-    rng, shelf = Random(seed), NativeBodies()
-    native, model = shelf.sequence(), deque[bytes]()
+    rng, containers = Random(seed), NativeBodies()
+    native, model = containers.sequence(), deque[bytes]()
     for growth in (0.5, 0.9, 0.5, 0.1, 0.1, 0.8):
         for _ in range(800):
             at, text = rng.randrange(-len(model), len(model)) if model else 0, a_text(rng)[: 1 << 13]
@@ -172,7 +172,7 @@ def test_a_native_sequence_equals_a_deque(seed: int) -> None:
             assert len(native) == len(model)
         assert (list(native), list(reversed(native))) == (list(model), list(reversed(model)))
         start, stop = sorted(rng.randint(0, len(model)) for _ in range(2))
-        assert shelf.slice(native, start, stop) == list(islice(model, start, stop))
+        assert containers.slice(native, start, stop) == list(islice(model, start, stop))
         matches = [at for at, one in enumerate(model) if not one]
         assert native.find(b"", 40, False, stop) == [at for at in matches if at < stop][:40]
         assert (
@@ -218,7 +218,7 @@ def test_native_entries_equal_a_sorted_dictionary(seed: int) -> None:
     ],
 )
 def test_native_hash_rejects_a_malformed_cell_and_stays_unchanged(cell: Any) -> None:
-    body = NativeBodies().adopted((*ABSENT[:COUNTS], ShelvedCells(HASH)))[COUNTS]
+    body = NativeBodies().adopted((*ABSENT[:COUNTS], PythonCells(HASH)))[COUNTS]
     with pytest.raises((TypeError, ValueError, OverflowError)):
         body.put(b"field", cell)
-    assert numbers(body) == numbers(ShelvedCells(HASH))
+    assert numbers(body) == numbers(PythonCells(HASH))

@@ -14,8 +14,8 @@ from sortedcontainers import SortedDict
 from tests.conformance.stream_requests import storm
 from tests.keyspace import memory_keyspace, replica_of
 from trio_dynomite.commands.table import lookup
+from trio_dynomite.data.containers import MemoryContainers
 from trio_dynomite.data.entry_id import encode
-from trio_dynomite.data.shelf import MemoryShelf
 from trio_dynomite.data.stream import StreamBody
 from trio_dynomite.errors import CommandError, ProtocolError
 
@@ -76,7 +76,7 @@ class Narrow:
         return self.inner.irange(minimum, maximum, inclusive, reverse)
 
 
-class NarrowShelf(MemoryShelf):
+class NarrowContainers(MemoryContainers):
     def entries(self) -> Any:
         return Narrow()
 
@@ -104,7 +104,7 @@ def check_owners(body: StreamBody) -> None:
 def test_repacked_body_behaves_like_the_original(operations: list[list[Any]]) -> None:
     body = StreamBody()
     for operation in operations:
-        other = StreamBody.unpack(wired(body.pack()), NarrowShelf())
+        other = StreamBody.unpack(wired(body.pack()), NarrowContainers())
         assert other == body
         assert outcome(body, operation) == outcome(other, wired(operation))
         assert other == body

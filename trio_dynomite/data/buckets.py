@@ -209,7 +209,7 @@ class _Map:
 
 
 class Buckets(_Map):
-    """Implements `shelf.CellMap`. It is the map of the live cells, and has another one for the dead."""
+    """Implements `containers.CellMap`. It is the map of the live cells, and has another one for the dead."""
 
     __slots__ = ("_dead",)
 

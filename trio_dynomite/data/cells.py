@@ -5,7 +5,7 @@ scored member. A cell without a value is a **tombstone**, or what is left of an 
 newest timestamp of a change to the elements; with it the body claims the record's type (`merge.py`).
 
 The digest is a sum over the cells, updated by differences, so it costs a few integer operations per write.
-`ShelvedCells` builds the orders by score and by expiry time on first use.
+`PythonCells` builds the orders by score and by expiry time on first use.
 """
 
 from abc import abstractmethod
@@ -18,6 +18,7 @@ from attrs import define, field
 
 from trio_dynomite.data.buckets import PLACE_BITS, PLACE_MASK, Buckets
 from trio_dynomite.data.compact_cells import AT, CompactCell, compact, compact_value, full_cell, parts
+from trio_dynomite.data.containers import MEMORY, CellMap, Containers, Order
 from trio_dynomite.data.names import shared
 from trio_dynomite.data.record import (
     COUNTS,
@@ -33,7 +34,6 @@ from trio_dynomite.data.record import (
     shell,
     text,
 )
-from trio_dynomite.data.shelf import MEMORY, CellMap, Order, Shelf
 from trio_dynomite.data.stamp import is_cutoff, pack, unpack
 
 HASH, SET, SORTED_SET = "hash", "set", "zset"
@@ -61,7 +61,7 @@ Element = tuple[bytes, Record]
 
 
 class Cells:
-    """The elements of one record: what `ShelvedCells` and the native core's bodies have in common.
+    """The elements of one record: what `PythonCells` and the native core's bodies have in common.
 
     Check for it with `isinstance`. It is no `ABC`, which would make that check slow."""
 
@@ -69,7 +69,7 @@ class Cells:
         __slots__ = ()
 
     kind: str
-    shelf: Shelf
+    containers: Containers
     made: int
     """The newest timestamp of an element's cell."""
     live: int
@@ -243,9 +243,9 @@ class Cells:
             if not cursor or len(found) >= count or most <= 0:
                 return cursor, found
 
-    def on(self, shelf: Shelf) -> "ShelvedCells":
-        """Copy the cells to another shelf."""
-        body = ShelvedCells(self.kind, shelf)
+    def on(self, containers: Containers) -> "PythonCells":
+        """Copy the cells to other containers."""
+        body = PythonCells(self.kind, containers)
         for element, cell in self.cells.items():
             body.put(element, cell)
         body.made = self.made
@@ -260,11 +260,11 @@ class Cells:
 
 
 @define(eq=False, weakref_slot=False)
-class ShelvedCells(Cells):
-    """The elements of one record, in the containers of a shelf."""
+class PythonCells(Cells):
+    """The elements of one record, in containers."""
 
     kind: str
-    shelf: Shelf = MEMORY
+    containers: Containers = MEMORY
     made: int = 0
     live: int = 0
     due_ms: int = 0
@@ -280,9 +280,9 @@ class ShelvedCells(Cells):
     """The bytes of the live elements and their values. Only bodies in memory know it."""
 
     def __attrs_post_init__(self) -> None:
-        self.cells = self.shelf.cells()
-        if self.shelf.is_ordered and self.kind == SORTED_SET:
-            self._scores = self.shelf.order("scores", ())
+        self.cells = self.containers.cells()
+        if self.containers.is_ordered and self.kind == SORTED_SET:
+            self._scores = self.containers.order("scores", ())
 
     @property
     def digest(self) -> int:
@@ -389,7 +389,7 @@ class ShelvedCells(Cells):
 
     def _date(self, element: bytes, old: Record | None, cell: Record) -> None:
         if self._expiry_index is None:
-            self._expiry_index = self.shelf.order("deadlines", ())
+            self._expiry_index = self.containers.order("deadlines", ())
         order = self._expiry_index
         if old is not None and old[EXPIRES] and old[VALUE] is not None:
             order.remove((old[EXPIRES], element))
@@ -400,7 +400,7 @@ class ShelvedCells(Cells):
     def scores(self) -> Order:
         """As in `Cells`."""
         if self._scores is None:
-            self._scores = self.shelf.order(
+            self._scores = self.containers.order(
                 "scores", [(score_of(cell), member) for member, cell in self.items()]
             )
         return self._scores
@@ -520,10 +520,10 @@ def _under(cell: Record, reset: int) -> Record | None:
     return (reset, None, expiry, expires_ms, None) if expiry >= reset > 0 else None
 
 
-def unpack_cells(packed: Any) -> ShelvedCells:
+def unpack_cells(packed: Any) -> PythonCells:
     """Decode a body from a frame's values."""
     kind, made, flat = packed
-    body = ShelvedCells(kind)
+    body = PythonCells(kind)
     fields = iter(flat)
     cells = {
         element: (unpack(stamp), value, unpack(more[0]), more[1], _counts(more[2]))

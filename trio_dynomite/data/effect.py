@@ -35,6 +35,7 @@ from typing import Any, TypeAlias
 
 from trio_dynomite.data import elements
 from trio_dynomite.data.cells import Cells
+from trio_dynomite.data.containers import MEMORY, Containers
 from trio_dynomite.data.digests import mixed
 from trio_dynomite.data.merge import merge, pack_body, unpack_body
 from trio_dynomite.data.record import (
@@ -55,7 +56,6 @@ from trio_dynomite.data.record import (
     with_expiry,
     written,
 )
-from trio_dynomite.data.shelf import MEMORY, Shelf
 from trio_dynomite.data.stamp import NODE_BITS, pack, unpack
 from trio_dynomite.errors import ProtocolError
 
@@ -111,7 +111,7 @@ def apply(
     payload: Any,
     expires_ms: int,
     cutoff: int = 0,
-    shelf: Shelf = MEMORY,
+    containers: Containers = MEMORY,
 ) -> Record | None:
     """Return `record` after an effect; the same object if nothing changed; None for a gap.
 
@@ -130,7 +130,7 @@ def apply(
     if kind == RECORD:
         return _changed(record, unpack_record(payload))
     if kind == WHOLE:
-        return _changed(record, with_body(stamp, unpack_body(payload, shelf), expires_ms))
+        return _changed(record, with_body(stamp, unpack_body(payload, containers), expires_ms))
     raise ProtocolError(f"effect of unknown kind {kind}; is the peer newer?")
 
 

@@ -7,7 +7,7 @@ of another type is replaced. A newer one stays, and its reset rises to the times
 from collections.abc import Iterable
 from typing import Any
 
-from trio_dynomite.data.cells import HASH, SET, SORTED_SET, Cells, ShelvedCells
+from trio_dynomite.data.cells import HASH, SET, SORTED_SET, Cells, PythonCells
 from trio_dynomite.data.merge import merge, refresh_value
 from trio_dynomite.data.record import (
     COUNTS,
@@ -45,7 +45,7 @@ def apply(
     if not isinstance(body, Cells) or body.kind != type_:
         if type(body) is int:
             return None  # it expired, and its body, which might live on, is gone
-        claim = ShelvedCells(type_)
+        claim = PythonCells(type_)
         claim.made = stamp
         record = _claimed(record, claim)
         body = record[COUNTS]
@@ -62,7 +62,7 @@ def missing_base(record: Record, kind: int, stamp: int, payload: Any, cutoff: in
     """As `effect.missing_base`."""
     if record[VALUE] is None and 0 < record[EXPIRES] <= milliseconds(stamp):
         return 0
-    body = record[COUNTS] if isinstance(record[COUNTS], Cells) else ShelvedCells(payload[0])
+    body = record[COUNTS] if isinstance(record[COUNTS], Cells) else PythonCells(payload[0])
     if kind == DATES:
         return 0 if any(_is_gap(body, field, stamp) for field in payload[1:]) else None
     if kind != TALLY:

@@ -17,6 +17,7 @@ from typing import Any
 
 from trio_dynomite.data.built import Built
 from trio_dynomite.data.cells import Cells, unpack_cells
+from trio_dynomite.data.containers import MEMORY, Containers
 from trio_dynomite.data.opaque import OPAQUE, OpaqueBody, unpack_opaque
 from trio_dynomite.data.record import (
     ABSENT,
@@ -37,7 +38,6 @@ from trio_dynomite.data.record import (
     newest,
 )
 from trio_dynomite.data.sequence import LIST, ListBody, unpack_list
-from trio_dynomite.data.shelf import MEMORY, Shelf
 from trio_dynomite.data.stamp import MINORITY, NODE_MASK, is_cutoff, is_partial, milliseconds
 from trio_dynomite.data.stream import StreamBody
 
@@ -78,7 +78,7 @@ def _dwarfs(theirs: Record, mine: Record) -> bool:
     """Whether it is much less work to merge our cells into theirs, and both are the native core's."""
     large, small = theirs[COUNTS], mine[COUNTS]
     is_larger = large.live > 2 * (small.live + small.dead) + _MANY
-    return bool(is_larger and large.shelf is small.shelf is None and theirs[STAMP] >= mine[STAMP])
+    return bool(is_larger and large.containers is small.containers is None and theirs[STAMP] >= mine[STAMP])
 
 
 def _has_outlived(shell: Record, other: Record) -> bool:
@@ -208,15 +208,15 @@ def pack_body(body: Any) -> list[Any]:
     return [STREAM, packed] if body.kind == STREAM else list(packed)
 
 
-def unpack_body(packed: Any, shelf: Shelf = MEMORY) -> Cells | ListBody | StreamBody | OpaqueBody:
-    """Decode a body from a frame's values, in memory; a stream onto `shelf`."""
+def unpack_body(packed: Any, containers: Containers = MEMORY) -> Cells | ListBody | StreamBody | OpaqueBody:
+    """Decode a body from a frame's values, in memory; a stream onto `containers`."""
     if type(packed) is Built and (body := packed.take()) is not None:
         return body  # type: ignore[no-any-return]
     kind = packed[0]
     if kind == LIST:
         return unpack_list(packed)
     if kind == STREAM:
-        return StreamBody.unpack(packed[1], shelf)
+        return StreamBody.unpack(packed[1], containers)
     if kind == OPAQUE:
         return unpack_opaque(packed)
     return unpack_cells(packed)

@@ -8,7 +8,7 @@ from typing import Any
 
 from attrs import define
 
-from trio_dynomite.data.shelf import MEMORY, Shelf
+from trio_dynomite.data.containers import MEMORY, Containers
 from trio_dynomite.errors import ProtocolError
 
 OPAQUE = "opaque"
@@ -21,7 +21,7 @@ class OpaqueBody:
 
     kind: str
     payload: bytes
-    shelf: Shelf = MEMORY
+    containers: Containers = MEMORY
     made: int = 0
     digest: int = 0
     """Always 0: the record's timestamp identifies the value."""
@@ -33,9 +33,9 @@ class OpaqueBody:
         """Raise ProtocolError: the value is never changed in place."""
         raise ProtocolError(f"a patch of a value of type {self.kind}, which is always replaced")
 
-    def on(self, shelf: Shelf) -> "OpaqueBody":
-        """Copy the value to another shelf."""
-        return OpaqueBody(self.kind, self.payload, shelf)
+    def on(self, containers: Containers) -> "OpaqueBody":
+        """Copy the value to other containers."""
+        return OpaqueBody(self.kind, self.payload, containers)
 
     def pack(self) -> list[Any]:
         """Encode the body as values for a frame."""

@@ -10,7 +10,7 @@ from typing import Any, ClassVar
 
 from attrs import define, field
 
-from trio_dynomite.data.shelf import MEMORY, Shelf
+from trio_dynomite.data.containers import MEMORY, Containers
 from trio_dynomite.errors import ProtocolError
 
 LIST = "list"
@@ -26,11 +26,11 @@ class ListBody:
     digest: ClassVar[int] = 0
     """Always 0: the record's timestamp identifies the list."""
 
-    shelf: Shelf = MEMORY
+    containers: Containers = MEMORY
     items: Any = field(init=False)
 
     def __attrs_post_init__(self) -> None:
-        self.items = self.shelf.sequence()
+        self.items = self.containers.sequence()
 
     def __len__(self) -> int:
         return len(self.items)
@@ -49,11 +49,11 @@ class ListBody:
     def slice(self, start: int, stop: int) -> list[bytes]:
         """Return the elements start..stop-1, as far as they exist."""
         stop = min(stop, len(self.items))
-        return self.shelf.slice(self.items, start, stop) if start < stop else []
+        return self.containers.slice(self.items, start, stop) if start < stop else []
 
-    def on(self, shelf: Shelf) -> "ListBody":
-        """Copy the elements to another shelf."""
-        body = ListBody(shelf)
+    def on(self, containers: Containers) -> "ListBody":
+        """Copy the elements to other containers."""
+        body = ListBody(containers)
         body.items.extend(self.items)
         return body
 

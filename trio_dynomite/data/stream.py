@@ -11,8 +11,8 @@ from typing import Any, ClassVar
 
 from attrs import define, field
 
+from trio_dynomite.data.containers import MEMORY, Containers
 from trio_dynomite.data.entry_id import decode, encode
-from trio_dynomite.data.shelf import MEMORY, Shelf
 from trio_dynomite.data.sized import shrink
 from trio_dynomite.data.stream_groups import Group
 from trio_dynomite.errors import ProtocolError
@@ -42,7 +42,7 @@ class StreamBody:
     groups: dict[bytes, Group] = field(factory=dict)
     group_changes: int = 0
     """The number of operations on groups. An engine on disk writes groups when it has grown."""
-    shelf: Shelf = MEMORY
+    containers: Containers = MEMORY
     """Where the entries are stored."""
     _changed_group: bytes = field(default=b"", init=False)
     _others_size: int | None = field(default=None, init=False)
@@ -176,19 +176,19 @@ class StreamBody:
         return [encode(self.last_id), encode(self.max_deleted_id), self.added, entries, groups]
 
     @classmethod
-    def unpack(cls, packed: list[Any], shelf: Shelf = MEMORY) -> "StreamBody":
-        """Decode a body onto a shelf."""
+    def unpack(cls, packed: list[Any], containers: Containers = MEMORY) -> "StreamBody":
+        """Decode a body into containers."""
         last_id, max_deleted_id, added, listed, groups = packed
-        body = cls(shelf.entries(), shelf=shelf)
+        body = cls(containers.entries(), containers=containers)
         for entry_id, fields in listed:
             body.entries[decode(entry_id)] = tuple(fields)
         body.set_id(last_id, added, max_deleted_id)
         body.groups = {name: Group.unpack(group) for name, group in groups}
         return body
 
-    def on(self, shelf: Shelf) -> "StreamBody":
-        """Another body like this one, on another shelf."""
-        return StreamBody.unpack(self.pack(), shelf)
+    def on(self, containers: Containers) -> "StreamBody":
+        """Another body like this one, in other containers."""
+        return StreamBody.unpack(self.pack(), containers)
 
 
 _OF_ENTRIES = frozenset({b"add", b"trim", b"delete", b"setid"})

@@ -2,9 +2,9 @@
 
 from typing import Any
 
-from trio_dynomite.data.cells import ShelvedCells
+from trio_dynomite.data.cells import PythonCells
 
-class NativeCells(ShelvedCells):  # only a `Cells`, with all its abstract methods
+class NativeCells(PythonCells):  # only a `Cells`, with all its abstract methods
     size: int
     """About the bytes that it takes, without its tombstones."""
 

@@ -271,7 +271,7 @@ def _unexpired_pages(Body body, pin, int64_t now_ms, Py_ssize_t limit, bint with
 cdef class NativeCells(Body, Cells):
     """The elements of one record."""
 
-    shelf = None
+    containers = None
 
     def __init__(self, kind) -> None:
         self.type = KINDS.index(kind)
@@ -501,7 +501,7 @@ cdef class NativeCells(Body, Cells):
 @cython.final
 @cython.no_gc
 cdef class AllCells:
-    """The reading part of `shelf.CellMap`."""
+    """The reading part of `containers.CellMap`."""
 
     cdef Body body
 
@@ -535,7 +535,7 @@ cdef class AllCells:
 @cython.final
 @cython.no_gc
 cdef class Scores:
-    """The reading part of `shelf.Order`, for (score, member)."""
+    """The reading part of `containers.Order`, for (score, member)."""
 
     cdef Body body
 

@@ -34,7 +34,7 @@ from trio_dynomite.native.tallies cimport Tallies
 from trio_dynomite.commands.long_replies import LongReply
 from trio_dynomite.commands.spec import MESSAGE, TO_STREAM
 from trio_dynomite.commands.uses import USES, WALKS
-from trio_dynomite.data.shelf import is_on_disk
+from trio_dynomite.data.containers import is_on_disk
 
 cdef enum:  # beside `clients.Wait`
     DECLINED = -4  # Python takes the request

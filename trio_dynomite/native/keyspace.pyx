@@ -17,7 +17,7 @@ from trio_dynomite.data.effect import FLUSH as _FLUSH
 from trio_dynomite.data.effect import PATCH as _PATCH
 from trio_dynomite.data.effect import PUT as _PUT
 from trio_dynomite.data.record import digest as digest_of_record
-from trio_dynomite.data.shelf import is_on_disk
+from trio_dynomite.data.containers import is_on_disk
 
 from trio_dynomite.native.buffers cimport (
     Buffer, Packed, pack_array, pack_bytes, pack_signed, pack_stamp, read_array, read_bytes, read_none,

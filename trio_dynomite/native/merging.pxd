@@ -20,7 +20,7 @@ cdef struct Site:  # where a key is; valid until the table changes
 
 cdef class Merger:
     cdef Table table
-    cdef object store, shelf, fallback
+    cdef object store, containers, fallback
     cdef Field written, usage, on_new
 
     cdef Site site_of(self, int slot, bytes key) except *

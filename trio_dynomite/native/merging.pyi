@@ -10,7 +10,7 @@ class Merger:
         self,
         table: Table,
         store: object,
-        shelf: object,
+        containers: object,
         fallback: Callable[[int, int, bytes, int, Any, int], bool],
     ) -> None: ...
     def apply(self, slot: int, kind: int, key: bytes, stamp: int, payload: Any, expires_ms: int) -> bool: ...

@@ -12,7 +12,7 @@ from cpython.ref cimport Py_INCREF, Py_XDECREF
 from libc.string cimport memcpy
 
 from trio_dynomite.data.sequence import LIST, ListBody
-from trio_dynomite.data.shelf import MemoryShelf
+from trio_dynomite.data.containers import MemoryContainers
 from trio_dynomite.data.stream import StreamBody
 
 from trio_dynomite.native.body cimport (
@@ -96,7 +96,7 @@ cdef bint is_collection(tuple record) noexcept:
     body = record[4]
     if record[1] is None or is_native(body):
         return record[1] is not None
-    return (type(body) is ListBody or type(body) is StreamBody) and isinstance(body.shelf, MemoryShelf)
+    return (type(body) is ListBody or type(body) is StreamBody) and isinstance(body.containers, MemoryContainers)
 
 
 cdef object _operate(object body, object operation):
@@ -125,9 +125,9 @@ cdef object _operate(object body, object operation):
 cdef class Merger:
     """Changes the collections of one store."""
 
-    def __init__(self, Table table not None, store, shelf, fallback) -> None:
-        """`shelf` is that of native lists. `fallback` is `Store._apply`."""
-        self.table, self.store, self.shelf, self.fallback = table, store, shelf, fallback
+    def __init__(self, Table table not None, store, containers, fallback) -> None:
+        """`containers` is that of native lists. `fallback` is `Store._apply`."""
+        self.table, self.store, self.containers, self.fallback = table, store, containers, fallback
         self.written, self.usage = field_of(store, "written"), field_of(store, "usage")
         self.on_new = field_of(store, "on_new")
 
@@ -284,7 +284,7 @@ cdef class Merger:
         for element in elements:
             insert_at(items, length(items), text_of(element))
         body = _new(ListBody)
-        body.shelf, body.items = self.shelf, items
+        body.containers, body.items = self.containers, items
         self._set(site, key, (stamp, LIST, 0, 0, body), _sum_of(stamp))
         return body
 

@@ -2,28 +2,28 @@
 
 from typing import Any
 
-from trio_dynomite.data.cells import HASH, SET, Cells, ShelvedCells, score_of
+from trio_dynomite.data.cells import HASH, SET, Cells, PythonCells, score_of
+from trio_dynomite.data.containers import Containers
 from trio_dynomite.data.merge import pack_body, unpack_body
 from trio_dynomite.data.record import COUNTS, EXPIRES, Record, text, with_body, written
-from trio_dynomite.data.shelf import Shelf
 from trio_dynomite.storage.native_bodies import NativeBodies
 
 
-def copied(record: Record, stamp: int, shelf: Shelf) -> Record:
+def copied(record: Record, stamp: int, containers: Containers) -> Record:
     """Return a copy of the live `record` that replaces everything older than `stamp`."""
     body, expires_ms = record[COUNTS], record[EXPIRES]
     if not isinstance(body, Cells):
         new = unpack_body(pack_body(body))
-    elif isinstance(shelf, NativeBodies) and not body.due_ms:
-        new = _drafted(body, stamp, shelf)
+    elif isinstance(containers, NativeBodies) and not body.due_ms:
+        new = _drafted(body, stamp, containers)
     else:
         new = _copied_cells(body, stamp)
     return with_body(stamp, new, expires_ms)
 
 
-def _drafted(body: Cells, stamp: int, shelf: NativeBodies) -> Cells:
+def _drafted(body: Cells, stamp: int, containers: NativeBodies) -> Cells:
     """Copy cells without expiry times directly into the core's containers."""
-    new = shelf.new_cells(body.kind)
+    new = containers.new_cells(body.kind)
     if body.kind == HASH:
         for texts in body.texts():
             new.draft(texts)
@@ -36,7 +36,7 @@ def _drafted(body: Cells, stamp: int, shelf: NativeBodies) -> Cells:
 
 
 def _copied_cells(body: Cells, stamp: int) -> Cells:
-    new = ShelvedCells(body.kind)
+    new = PythonCells(body.kind)
     for element, old in body.listed():
         new.put(element, written(stamp, _value(body, old), old[EXPIRES]))
     new.made = stamp

@@ -85,8 +85,8 @@ def decode_in_steps(ks: StoreKeyspace, payload: bytes) -> Steps:
         kind, pages = read_pages(code, reader)
         if kind == LIST:
             loaded = yield from _list(ks, pages)
-        elif isinstance(shelf := ks.store.shelf, NativeBodies) and code not in WITH_FIELD_EXPIRY:
-            loaded = yield from _cells(ks, shelf.new_cells(kind), pages)
+        elif isinstance(containers := ks.store.containers, NativeBodies) and code not in WITH_FIELD_EXPIRY:
+            loaded = yield from _cells(ks, containers.new_cells(kind), pages)
         else:
             loaded = yield from _plain(kind, pages)
     require(reader.at == len(reader.data))
@@ -94,7 +94,7 @@ def decode_in_steps(ks: StoreKeyspace, payload: bytes) -> Steps:
 
 
 def _stream(ks: StoreKeyspace, reader: Reader, form: StreamForm) -> Steps:
-    body, entries = StreamBody(ks.store.shelf.entries(), shelf=ks.store.shelf), _Array()
+    body, entries = StreamBody(ks.store.containers.entries(), containers=ks.store.containers), _Array()
     for page in read_entries(reader, form, body):
         entries.extend(page)
         yield
@@ -109,7 +109,7 @@ def _stream(ks: StoreKeyspace, reader: Reader, form: StreamForm) -> Steps:
 
 
 def _list(ks: StoreKeyspace, pages: Iterator[list[Any]]) -> Steps:
-    body, elements = ListBody(ks.store.shelf), _Array()
+    body, elements = ListBody(ks.store.containers), _Array()
     for page in pages:
         body.items.extend(page)
         elements.extend(page)

@@ -510,7 +510,7 @@ class StoreKeyspace(Reads):
             self.put_item(target, text(record), record[EXPIRES], client_flags(record))
             return
         slot, stamp = self.store.slot_of(target), self.clock.next()
-        new = copied(record, stamp, self.store.shelf)
+        new = copied(record, stamp, self.store.containers)
         self.store.set(slot, target, new)
         if self.effects is not None:
             self.add_effect(RECORD, slot, target, stamp >> NODE_BITS, pack_record(new), 0)

@@ -76,7 +76,7 @@ class NativeStore(BodiesInCore, MemoryStore):
         self._free_flushed = free_flushed
 
     @property
-    def shelf(self) -> NativeBodies:
+    def containers(self) -> NativeBodies:
         """As in `Store`."""
         return self._bodies
 

@@ -1,20 +1,20 @@
 """Move the bodies of collections into the native core's containers.
 
-Frames, snapshots and commands make bodies on the `MemoryShelf`. A store with the core converts each one when
-it becomes a record's body, as an engine on disk does.
+Frames, snapshots and commands make bodies on the `MemoryContainers`. A store with the core converts each one
+when it becomes a record's body, as an engine on disk does.
 """
 
 from typing import Any
 
-from trio_dynomite.data.cells import ShelvedCells
+from trio_dynomite.data.cells import PythonCells
+from trio_dynomite.data.containers import MemoryContainers
 from trio_dynomite.data.record import COUNTS, Record
 from trio_dynomite.data.sequence import ListBody
-from trio_dynomite.data.shelf import MemoryShelf
 from trio_dynomite.data.stream import StreamBody
 
 
-class NativeBodies(MemoryShelf):
-    """The shelf of lists and streams in the core. Its bodies of cells need none."""
+class NativeBodies(MemoryContainers):
+    """The containers of lists and streams in the core. Its bodies of cells need none."""
 
     def __init__(self) -> None:
         from trio_dynomite.native.cells import NativeCells  # compiled, or not
@@ -41,10 +41,10 @@ class NativeBodies(MemoryShelf):
     def adopted(self, record: Record) -> Record:
         """Return `record` with a native body, if it has a collection. The old body is not changed."""
         body = record[COUNTS]
-        if type(body) is ShelvedCells:
+        if type(body) is PythonCells:
             cells = self.new_cells(body.kind)
             cells.merge(body, 0)
             return (*record[:COUNTS], cells)
-        if (type(body) is ListBody or type(body) is StreamBody) and body.shelf is not self:
+        if (type(body) is ListBody or type(body) is StreamBody) and body.containers is not self:
             return (*record[:COUNTS], body.on(self))
         return record

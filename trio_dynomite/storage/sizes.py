@@ -11,7 +11,7 @@ from sys import getsizeof
 from typing import Any
 
 from trio_dynomite.data.buckets import Buckets
-from trio_dynomite.data.cells import ORDERED_FROM, SORTED_SET, Cells, ShelvedCells, live_size
+from trio_dynomite.data.cells import ORDERED_FROM, SORTED_SET, Cells, PythonCells, live_size
 from trio_dynomite.data.compact_cells import compact
 from trio_dynomite.data.opaque import OpaqueBody
 from trio_dynomite.data.record import COUNTS, VALUE, Record, has_body
@@ -71,7 +71,7 @@ def native_size(body: Any) -> int:
     """Return the bytes of a body in the native core, without tombstones; 0 for any other body."""
     if isinstance(body, Cells):
         return getattr(body, "size", 0)
-    if isinstance(body, OpaqueBody) or type(body.shelf) is not NativeBodies:
+    if isinstance(body, OpaqueBody) or type(body.containers) is not NativeBodies:
         return 0
     if type(body) is ListBody:
         return _LIST + int(body.items.size)
@@ -115,7 +115,7 @@ def _live_size(body: Cells | ListBody | StreamBody) -> int:
     """Return the bytes of the elements of a body that is not the core's."""
     sizes: Iterable[int]
     if isinstance(body, Cells):
-        if type(body) is ShelvedCells and isinstance(body.cells, Buckets):
+        if type(body) is PythonCells and isinstance(body.cells, Buckets):
             return body.live_size
         sizes = (live_size(name, cell) or len(name) for name, cell in body.cells.items())
     elif isinstance(body, ListBody):

@@ -34,6 +34,7 @@ from attrs import Factory, define, field
 from trio_dynomite.commands.keyspace import Chance
 from trio_dynomite.data import effect, elements
 from trio_dynomite.data.cells import Cells
+from trio_dynomite.data.containers import MEMORY, Containers
 from trio_dynomite.data.databases import MARK
 from trio_dynomite.data.digests import digests_of, joint, mixed
 from trio_dynomite.data.effect import (
@@ -64,7 +65,6 @@ from trio_dynomite.data.record import (
     newest,
     tombstone,
 )
-from trio_dynomite.data.shelf import MEMORY, Shelf
 from trio_dynomite.data.stamp import NODE_BITS, HybridClock, is_partial, milliseconds
 from trio_dynomite.data.uses import Uses
 from trio_dynomite.errors import UnreadableError
@@ -179,7 +179,7 @@ class Store(Listing):
         return self.gate
 
     @property
-    def shelf(self) -> Shelf:
+    def containers(self) -> Containers:
         """Where a list or a stream is best made before it is at a key."""
         return MEMORY
 
@@ -591,7 +591,7 @@ class Store(Listing):
         if expires_ms and kind in elements.ACTS:
             self.dated_fields += len(payload)
         before = self.digest_here(slot, key)
-        new = effect.apply(old, kind, stamp, payload, expires_ms, cutoff, self.shelf)
+        new = effect.apply(old, kind, stamp, payload, expires_ms, cutoff, self.containers)
         if new is None:
             return False
         if (new is not old or isinstance(old[COUNTS], Cells)) and newest(new) >= self.floors[slot]:

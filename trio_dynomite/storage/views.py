@@ -15,7 +15,7 @@ from typing import Any
 from trio_dynomite.commands.keyspace import PAGE, Pages, Pair, Scored, in_pages
 from trio_dynomite.commands.numeric import INT64_MAX, INT64_MIN, parse_int64
 from trio_dynomite.data import elements
-from trio_dynomite.data.cells import HASH, SET, SORTED_SET, Cells, ShelvedCells, drawn_from, score_of
+from trio_dynomite.data.cells import HASH, SET, SORTED_SET, Cells, PythonCells, drawn_from, score_of
 from trio_dynomite.data.effect import record_effect
 from trio_dynomite.data.elements import CELLS, DATES, GONE, TALLY
 from trio_dynomite.data.record import (
@@ -35,7 +35,7 @@ from trio_dynomite.protocol.replies import bulk_mapping
 from trio_dynomite.storage.expiry import FIELDS_A_SLICE, strip
 from trio_dynomite.storage.writer import Writer
 
-_EMPTY = ShelvedCells("")
+_EMPTY = PythonCells("")
 _EXACT = 1 << 53
 """Whole numbers up to this are exact as floats, so their sums do not depend on the order."""
 _SKIPS_A_REMOVAL, _REMOVALS_MAX = 100, 2000

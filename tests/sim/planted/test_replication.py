@@ -21,7 +21,7 @@ from trio_dynomite.coordinator.replication.sending import Sender
 from trio_dynomite.coordinator.replication.unsettled import Unsettled
 from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 from trio_dynomite.data import effect, elements, record
-from trio_dynomite.data.cells import Cells, ShelvedCells
+from trio_dynomite.data.cells import Cells, PythonCells
 from trio_dynomite.data.record import STAMP, VALUE
 from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.storage import store
@@ -125,15 +125,15 @@ def patch_any_parent(patch: pytest.MonkeyPatch) -> None:
 
 def forget_an_elements_digest(patch: pytest.MonkeyPatch) -> None:
     """A cell that is written over does not change the body's sum."""
-    honest = ShelvedCells.replace
+    honest = PythonCells.replace
 
-    def replace(self: ShelvedCells, element: bytes, old: record.Record | None, cell: record.Record) -> None:
+    def replace(self: PythonCells, element: bytes, old: record.Record | None, cell: record.Record) -> None:
         before = self.sum
         honest(self, element, old, cell)
         if old is not None:
             self.sum = before
 
-    patch.setattr(ShelvedCells, "replace", replace)
+    patch.setattr(PythonCells, "replace", replace)
 
 
 def tell_a_transaction_in_two_frames(patch: pytest.MonkeyPatch) -> None:

@@ -4,7 +4,7 @@ from random import Random
 
 import pytest
 
-from trio_dynomite.data.cells import HASH, SET, SORTED_SET, Cells, ShelvedCells, unpack_cells
+from trio_dynomite.data.cells import HASH, SET, SORTED_SET, Cells, PythonCells, unpack_cells
 from trio_dynomite.data.record import Record
 
 VALUES = {HASH: b"value", SET: b"", SORTED_SET: 1.5}
@@ -23,7 +23,7 @@ def a_cell(kind: str, rng: Random) -> Record:
 
 
 def a_body(kind: str, size: int, seed: int) -> Cells:
-    rng, body = Random(seed), ShelvedCells(kind)
+    rng, body = Random(seed), PythonCells(kind)
     for number in range(size):
         body.put(b"element:%d" % number, a_cell(kind, rng))
     body.made = max([cell[0] for _, cell in body.cells.items()], default=0)

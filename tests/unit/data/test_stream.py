@@ -2,8 +2,8 @@
 
 import pytest
 
+from trio_dynomite.data.containers import MEMORY
 from trio_dynomite.data.entry_id import ID_MAX, decode, encode
-from trio_dynomite.data.shelf import MEMORY
 from trio_dynomite.data.stream import StreamBody
 from trio_dynomite.errors import ProtocolError
 

@@ -15,9 +15,9 @@ from tests.engines import folder
 from trio_dynomite.data.buckets import Buckets
 from trio_dynomite.data.record import Record
 from trio_dynomite.storage.codec import decode_record, encode_record, score_in, sortable
+from trio_dynomite.storage.rocksdb.containers import DiskContainers
 from trio_dynomite.storage.rocksdb.disk import Disk
 from trio_dynomite.storage.rocksdb.opening import Tuning, open_database
-from trio_dynomite.storage.rocksdb.shelf import DiskShelf
 
 pytestmark = pytest.mark.slow
 
@@ -35,14 +35,14 @@ def disk() -> Iterator[Disk]:
         disk.close()
 
 
-def shelf(disk: Disk, fronts: dict[str, bytes] | None = None, /, **known: int) -> DiskShelf:
-    """A new shelf, or the newest one with what is known to be on it."""
-    number = next(numbers) if not known else shelf_number[0]
-    shelf_number[0] = number
-    return DiskShelf(disk, 7, number, b"", known, fronts)
+def containers(disk: Disk, fronts: dict[str, bytes] | None = None, /, **known: int) -> DiskContainers:
+    """New containers, or the newest ones with what is known to be on it."""
+    number = next(numbers) if not known else containers_number[0]
+    containers_number[0] = number
+    return DiskContainers(disk, 7, number, b"", known, fronts)
 
 
-shelf_number = [0]
+containers_number = [0]
 
 
 def score(rng: Random) -> float:
@@ -52,7 +52,7 @@ def score(rng: Random) -> float:
 @given(seed=seeds, size=sizes)
 @many
 def test_element_map_on_rocksdb_behaves_like_the_one_in_memory(disk: Disk, seed: int, size: int) -> None:
-    rng, mine, model = Random(seed), shelf(disk).cells(), Buckets()
+    rng, mine, model = Random(seed), containers(disk).cells(), Buckets()
     elements = [b"%d" % rng.randrange(size) for _ in range(size)]
     for _ in range(size * 2):
         element = rng.choice(elements)
@@ -71,7 +71,7 @@ def test_element_map_on_rocksdb_behaves_like_the_one_in_memory(disk: Disk, seed:
         assert mine.get(element) == model.get(element)
         assert len(mine) == len(model)
         if rng.random() < 0.05:
-            mine = shelf(disk, cells=len(mine)).cells()
+            mine = containers(disk, cells=len(mine)).cells()
     assert sorted(mine.items()) == sorted(model.items())
     assert pages(mine, rng) == sorted(model.items())
     if len(model):
@@ -97,7 +97,7 @@ def pages(cells: Any, rng: Random) -> list[Any]:
 def test_sorted_index_on_rocksdb_behaves_like_a_sorted_list(
     disk: Disk, seed: int, size: int, name: str
 ) -> None:
-    rng, mine, model = Random(seed), shelf(disk).order(name, ()), SortedList()
+    rng, mine, model = Random(seed), containers(disk).order(name, ()), SortedList()
     asks = rng.choice([0.0, 0.02, 0.3])
     bias = rng.choice([0, -1])
     for step in range(size * 4):
@@ -115,7 +115,7 @@ def test_sorted_index_on_rocksdb_behaves_like_a_sorted_list(
         if rng.random() < asks:
             same_order(rng, mine, model)
         if rng.random() < 0.01:
-            mine = shelf(disk, {name: mine.front}, **{name: len(mine)}).order(name, ())
+            mine = containers(disk, {name: mine.front}, **{name: len(mine)}).order(name, ())
     same_order(rng, mine, model)
     assert list(map(repr, mine)) == list(map(repr, model))
 
@@ -138,7 +138,7 @@ def same_order(rng: Random, mine: Any, model: Any) -> None:
 @given(seed=seeds, size=sizes)
 @many
 def test_sequences_on_disk_behave_like_a_deque(disk: Disk, seed: int, size: int) -> None:
-    rng, mine, model = Random(seed), shelf(disk).sequence(), deque[bytes]()
+    rng, mine, model = Random(seed), containers(disk).sequence(), deque[bytes]()
     for step in range(size):
         act = rng.choice(ACTS if step % 50 < 49 else [deque.clear])
         value, at = b"%d" % step, rng.randrange(len(model)) if model else -1
@@ -148,7 +148,7 @@ def test_sequences_on_disk_behave_like_a_deque(disk: Disk, seed: int, size: int)
         if rng.random() < 0.1:
             disk.commit()
         if rng.random() < 0.05:
-            mine = shelf(disk, head=mine.head, tail=mine.tail).sequence()
+            mine = containers(disk, head=mine.head, tail=mine.tail).sequence()
         assert len(mine) == len(model)
     assert list(mine) == list(model)
     assert list(reversed(mine)) == list(reversed(model))
@@ -175,7 +175,7 @@ def arguments(act: Any, value: bytes, at: int) -> list[Any]:
 
 
 def test_taking_from_an_empty_sequence_is_an_error(disk: Disk) -> None:
-    empty = shelf(disk).sequence()
+    empty = containers(disk).sequence()
     for take in (empty.pop, empty.popleft, lambda: empty[0]):
         with pytest.raises(IndexError):
             take()
@@ -184,7 +184,7 @@ def test_taking_from_an_empty_sequence_is_an_error(disk: Disk) -> None:
 @given(seed=seeds, size=sizes)
 @many
 def test_stream_entries_on_disk_behave_like_a_sorted_dictionary(disk: Disk, seed: int, size: int) -> None:
-    rng, mine, model = Random(seed), shelf(disk).entries(), SortedDict()
+    rng, mine, model = Random(seed), containers(disk).entries(), SortedDict()
     last = rng.choice([0, 1 << 64, (1 << 128) - 2 - size * 4])
     for _ in range(size * 2):
         if len(model) and rng.random() < 0.4:
@@ -197,7 +197,7 @@ def test_stream_entries_on_disk_behave_like_a_sorted_dictionary(disk: Disk, seed
         if rng.random() < 0.1:
             disk.commit()
         if rng.random() < 0.05:
-            mine = shelf(disk, {"entries": mine.front}, entries=len(mine)).entries()
+            mine = containers(disk, {"entries": mine.front}, entries=len(mine)).entries()
         assert len(mine) == len(model)
         if len(model):
             at = rng.choice([0, -1])

@@ -13,16 +13,16 @@ from hypothesis import strategies as st
 from tests.engines import folder
 from tests.integration.released_data import unpack
 from tests.rocks import counted, faults, keyspace, opened
-from trio_dynomite.data.cells import ShelvedCells
+from trio_dynomite.data.cells import PythonCells
 from trio_dynomite.data.digests import SUM_MASK
 from trio_dynomite.data.record import COUNTS, Record, digest, with_body
 from trio_dynomite.data.sequence import unpack_list
 from trio_dynomite.native import why_missing
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.native_bodies import NativeBodies
+from trio_dynomite.storage.rocksdb.containers import BODIES, bodies_of
 from trio_dynomite.storage.rocksdb.opening import Tuning
 from trio_dynomite.storage.rocksdb.packing import NativePacking, Packing
-from trio_dynomite.storage.rocksdb.shelf import BODIES, bodies_of
 from trio_dynomite.storage.rocksdb.store import RocksStore, open_store
 from trio_dynomite.storage.tombstones import drop_until, raise_cutoff
 from trio_dynomite.storage.undo import Undo
@@ -47,7 +47,7 @@ def records(draw: st.DrawFn) -> Record:
     kind = draw(st.sampled_from(KINDS))
     if kind == "list":
         return with_body(draw(STAMPS), unpack_list([kind, draw(st.lists(TEXTS))]), draw(DATES)[1])
-    body = ShelvedCells(kind, made=draw(STAMPS))
+    body = PythonCells(kind, made=draw(STAMPS))
     for element in draw(st.lists(TEXTS)):
         value = draw(st.none() | (SCORES if kind == "zset" else TEXTS))
         expiry, expires_ms = draw(DATES) if kind == "hash" else (0, 0)

@@ -49,13 +49,13 @@ _short_values: Callable[[memoryview, int, int, int], tuple[int, int]] = compiled
 
 def reader_in_steps(store: Store) -> ReadInSteps | None:
     """Return what reads such frames for a store; None if it cannot take their bodies."""
-    shelf = store.shelf
-    is_able = isinstance(shelf, NativeBodies) and store.capabilities.is_in_memory
-    return partial(_steps, shelf) if is_able else None
+    containers = store.containers
+    is_able = isinstance(containers, NativeBodies) and store.capabilities.is_in_memory
+    return partial(_steps, containers) if is_able else None
 
 
-def _steps(shelf: Any, body: memoryview) -> Steps[list[Any]] | None:
-    return _Reader(shelf, body).fields() if _has_long(body) else None
+def _steps(containers: Any, body: memoryview) -> Steps[list[Any]] | None:
+    return _Reader(containers, body).fields() if _has_long(body) else None
 
 
 def _has_long(body: memoryview) -> bool:
@@ -79,7 +79,7 @@ def _replaces(effects: list[Any]) -> bool:
 class _Reader:
     """Reads one frame. Its methods raise one of `frames.MISTAKES` if that is malformed."""
 
-    shelf: NativeBodies
+    containers: NativeBodies
     body: memoryview
     at: int = 0
     depth: int = 0
@@ -135,29 +135,29 @@ class _Reader:
         if kind == STREAM:
             return (yield from self._stream())
         if kind == LIST:
-            body = ListBody(self.shelf)
+            body = ListBody(self.containers)
             yield from self._pages(self._array(), body.items.extend)
             return body
-        cells, (made,) = self.shelf.new_cells(kind), self._short(1)
+        cells, (made,) = self.containers.new_cells(kind), self._short(1)
         yield from self._pages(self._array(), lambda flat: cells.merge(unpack_cells((kind, made, flat)), 0))
         return cells
 
     def _draft(self, kind: str, count: int, *, is_wanted: bool) -> Steps[Any]:
         """Read the payload of an effect on elements. Return its cells, if they are wanted and distinct."""
-        cells: Any = self.shelf.new_cells(kind)
+        cells: Any = self.containers.new_cells(kind)
         yield from self._pages(count, cells.draft if is_wanted else len)
         return cells if cells.live * (1 if kind == SET else 2) == count else None
 
     def _stream(self) -> Steps[StreamBody]:
         self._array(5)
-        numbers, entries = self._short(3), self.shelf.entries()
+        numbers, entries = self._short(3), self.containers.entries()
 
         def add(page: list[Any]) -> None:
             for entry_id, fields in page:
                 entries[decode(entry_id)] = tuple(fields)
 
         yield from self._pages(self._array(), add)
-        body = StreamBody.unpack([*numbers, [], []], self.shelf)
+        body = StreamBody.unpack([*numbers, [], []], self.containers)
         body.entries = entries
         for _ in range(self._array()):
             self._array(2)

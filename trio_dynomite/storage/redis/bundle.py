@@ -30,10 +30,10 @@ from trio_dynomite.errors import ProtocolError
 from trio_dynomite.native import compiled
 from trio_dynomite.protocol.replies import bulk_array
 from trio_dynomite.storage.redis.cells import encode_cell, native_of
+from trio_dynomite.storage.redis.containers import NATIVE_CELLS
 from trio_dynomite.storage.redis.heads import encode_head, has_elements, listed_head
 from trio_dynomite.storage.redis.layout import cells_at, get_head_start, groups_at, heads_at, set_head_start
 from trio_dynomite.storage.redis.library import NAME
-from trio_dynomite.storage.redis.shelf import NATIVE_CELLS
 from trio_dynomite.storage.redis.writes import Command, Held, changes_of, flat, is_simple, keys_of, replace
 from trio_dynomite.storage.remote.cache import Entry
 from trio_dynomite.storage.remote.driver import BUNDLE_KEYS, Change, FullError, Outcome, Was

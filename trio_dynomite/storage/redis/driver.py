@@ -13,11 +13,12 @@ from typing import Any, Literal
 import hiredis
 from attrs import frozen
 
-from trio_dynomite.data.cells import ShelvedCells
+from trio_dynomite.data.cells import PythonCells
 from trio_dynomite.data.record import COUNTS, VALUE, Record, digest
 from trio_dynomite.errors import ProtocolError
 from trio_dynomite.protocol.replies import bulk_array
 from trio_dynomite.storage.redis.bundle import Bundle, mistake_in
+from trio_dynomite.storage.redis.containers import NATIVE_CELLS
 from trio_dynomite.storage.redis.heads import encode_head, listed_head
 from trio_dynomite.storage.redis.layout import (
     CALENDAR,
@@ -28,7 +29,6 @@ from trio_dynomite.storage.redis.layout import (
 )
 from trio_dynomite.storage.redis.library import NAME
 from trio_dynomite.storage.redis.reads import lacks_cells, record_in, string_in
-from trio_dynomite.storage.redis.shelf import NATIVE_CELLS
 from trio_dynomite.storage.redis.writes import Held, keys_of
 from trio_dynomite.storage.remote.cache import Entry
 from trio_dynomite.storage.remote.driver import Head, Reply
@@ -77,7 +77,7 @@ class RedisDriver:
     def found(self, key: bytes, reply: Reply) -> Entry:
         """Return the record. Without a head, another program has written the key."""
         answer = value_in(reply, "read a key")
-        record = record_in(key, answer, NATIVE_CELLS if self.has_core else ShelvedCells)
+        record = record_in(key, answer, NATIVE_CELLS if self.has_core else PythonCells)
         head = answer[0] or b""
         if head and record is not None and type(record[COUNTS]) is NATIVE_CELLS:
             record[COUNTS].begin_notes(head, record)

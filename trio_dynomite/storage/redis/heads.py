@@ -17,7 +17,7 @@ from typing import Any
 
 from attrs import frozen
 
-from trio_dynomite.data.cells import ShelvedCells
+from trio_dynomite.data.cells import PythonCells
 from trio_dynomite.data.opaque import OPAQUE, OpaqueBody
 from trio_dynomite.data.record import (
     COUNTS,
@@ -44,7 +44,7 @@ STREAM = "stream"
 MODULE = b"m"
 _DEAD, _MODULE = DEAD[0], MODULE[0]
 _AT = 1 + STAMP_BYTES
-_MADE_WEIGHT = ShelvedCells("", made=1).digest
+_MADE_WEIGHT = PythonCells("", made=1).digest
 
 
 @frozen

@@ -17,9 +17,9 @@ from trio_dynomite.data.record import COUNTS, Record
 from trio_dynomite.data.stamp import STAMP_BYTES
 from trio_dynomite.errors import ProtocolError
 from trio_dynomite.protocol.resp_replies import ReplyScanner
+from trio_dynomite.storage.redis.containers import adopt
 from trio_dynomite.storage.redis.layout import cells_at, groups_at, heads_at
 from trio_dynomite.storage.redis.library import NAME
-from trio_dynomite.storage.redis.shelf import adopt
 from trio_dynomite.storage.redis.writes import Held
 from trio_dynomite.storage.remote.cache import Entry
 from trio_dynomite.storage.servers.handshake import Step, failed, packed

@@ -9,7 +9,7 @@ module's value comes as its payload. If the server lacks that module, the payloa
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from trio_dynomite.data.cells import HASH, SET, SORTED_SET, Cells, ShelvedCells
+from trio_dynomite.data.cells import HASH, SET, SORTED_SET, Cells, PythonCells
 from trio_dynomite.data.entry_id import SEQUENCE_BITS
 from trio_dynomite.data.opaque import OPAQUE, OpaqueBody
 from trio_dynomite.data.record import COUNTS, STAMP, VALUE, Record, with_expiry
@@ -17,15 +17,15 @@ from trio_dynomite.data.sequence import LIST, ListBody
 from trio_dynomite.data.stream import StreamBody
 from trio_dynomite.data.stream_groups import Group
 from trio_dynomite.storage.redis.cells import FOREIGN, decode, decode_cell, value_in
+from trio_dynomite.storage.redis.containers import RedisContainers, adopt
 from trio_dynomite.storage.redis.heads import STREAM, BodyHead, decode_head
-from trio_dynomite.storage.redis.shelf import RedisShelf, adopt
 
 _STRING = "string"
 _OWN = (LIST, STREAM, HASH, SET, SORTED_SET)
 NewCells = Callable[[str], Cells]
 
 
-def record_in(key: bytes, answer: list[Any], new_cells: NewCells = ShelvedCells) -> Record | None:
+def record_in(key: bytes, answer: list[Any], new_cells: NewCells = PythonCells) -> Record | None:
     """Return the record in the replies to `read`; None if the key is unknown."""
     head, kind, native, *beside = answer
     type_ = kind.decode()
@@ -117,8 +117,8 @@ def _stream(key: bytes, summary: BodyHead, native: list[Any], groups: bytes | No
     if groups is not None:
         body.groups = {name: Group.unpack(group) for name, group in decode(groups)}
     adopt(key, body)
-    assert isinstance(body.shelf, RedisShelf)
-    body.shelf.written_counters = (body.last_id, body.max_deleted_id, body.added)
+    assert isinstance(body.containers, RedisContainers)
+    body.containers.written_counters = (body.last_id, body.max_deleted_id, body.added)
     return body
 
 
@@ -138,7 +138,7 @@ def _cells(key: bytes, body: Cells, made: int, native: list[bytes], listed: list
     for element, value in values.items():
         body.put(element, (FOREIGN, value_in(kind, value), 0, 0, None))
     body.made = made
-    if type(body) is ShelvedCells:
+    if type(body) is PythonCells:
         adopt(key, body)
     return body
 

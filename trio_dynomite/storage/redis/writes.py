@@ -16,10 +16,10 @@ from trio_dynomite.data.sequence import LIST
 from trio_dynomite.data.stream import StreamBody
 from trio_dynomite.protocol.replies import bulk_array
 from trio_dynomite.storage.redis.cells import encode, encode_cell, native_of
+from trio_dynomite.storage.redis.containers import RedisContainers, adopt
 from trio_dynomite.storage.redis.heads import STREAM
 from trio_dynomite.storage.redis.layout import cells_at, groups_at, heads_at
 from trio_dynomite.storage.redis.library import NAME
-from trio_dynomite.storage.redis.shelf import RedisShelf, adopt
 
 _KEY, _CELLS, _GROUPS = b"1", b"3", b"4"
 """Indexes in a function's KEYS."""
@@ -74,7 +74,7 @@ def replace(key: bytes, slot: int, record: Record | None, head: bytes) -> bytes:
     if record is not None:
         if has_body(record):
             body = record[COUNTS]
-            if type(body.shelf) is not RedisShelf or body.shelf.key != key:
+            if type(body.containers) is not RedisContainers or body.containers.key != key:
                 adopt(key, body)
             commands = _whole(body)
         elif record[VALUE] is not None:
@@ -132,18 +132,18 @@ def _whole(body: Any) -> list[Command]:
 def _whole_stream(body: Any) -> list[Command]:
     body.entries.taken()
     commands: list[Command] = []
-    shelf: RedisShelf = body.shelf
-    shelf.written_counters = (0, 0, 0)
+    containers: RedisContainers = body.containers
+    containers.written_counters = (0, 0, 0)
     if any([len(fields) > _FIELDS_MAX for fields in body.entries.values()]):
         bare = StreamBody(body.entries, body.last_id, body.max_deleted_id, body.added)
-        shelf.written_counters = (body.last_id, body.max_deleted_id, body.added)
+        containers.written_counters = (body.last_id, body.max_deleted_id, body.added)
         commands = [[b"RESTORE", _KEY, b"0", dumped(STREAM_CODE, stream_bytes(bare)), b"REPLACE"]]
     elif len(body.entries):
         commands = _added(body, body.entries)
     else:
-        shelf.written_counters = (1, 0, 1)
+        containers.written_counters = (1, 0, 1)
         commands = [[b"XADD", _KEY, b"MAXLEN", b"0", b"0-1", b"", b""]]
-    shelf.written_groups = -1
+    containers.written_groups = -1
     return commands + _counters(body) + _groups(body)
 
 
@@ -153,8 +153,8 @@ def _whole_stream(body: Any) -> list[Command]:
 def _noted(key: bytes, record: Record) -> list[Command] | None:
     """Return the commands for what has changed since the last write; None: write the whole body."""
     body = record[COUNTS]
-    shelf = body.shelf
-    if type(shelf) is not RedisShelf or shelf.key != key:
+    containers = body.containers
+    if type(containers) is not RedisContainers or containers.key != key:
         return None
     if body.kind == LIST:
         return _noted_list(body)
@@ -244,28 +244,28 @@ def _removed(body: Any, added: list[int], removed: list[int]) -> list[Command]:
     elif len(inside) < len(removed):
         commands = [[b"XTRIM", _KEY, b"MINID", _id(first)]]
     if inside:
-        last, most, count = body.shelf.written_counters
-        body.shelf.written_counters = (last, max(most, inside[-1]), count)
+        last, most, count = body.containers.written_counters
+        body.containers.written_counters = (last, max(most, inside[-1]), count)
     return commands + _many(b"XDEL", _KEY, [_id(number) for number in inside])
 
 
 def _added(body: Any, ids: Iterable[int]) -> list[Command]:
     commands: list[Command] = []
-    last, most, count = body.shelf.written_counters
+    last, most, count = body.containers.written_counters
     for number in ids:
         if number <= last:
             commands.append(_set_id(number - 1, count, min(most, number - 1)))
         commands.append([b"XADD", _KEY, _id(number), *body.entries.get(number)])
         last, count = number, count + 1
-    body.shelf.written_counters = (last, most, count)
+    body.containers.written_counters = (last, most, count)
     return commands
 
 
 def _counters(body: Any) -> list[Command]:
     counters = (body.last_id, body.max_deleted_id, body.added)
-    if body.shelf.written_counters == counters:
+    if body.containers.written_counters == counters:
         return []
-    body.shelf.written_counters = counters
+    body.containers.written_counters = counters
     return [_set_id(body.last_id, body.added, body.max_deleted_id)]
 
 
@@ -274,10 +274,10 @@ def _set_id(last: int, added: int, max_deleted: int) -> Command:
 
 
 def _groups(body: Any) -> list[Command]:
-    shelf: RedisShelf = body.shelf
-    if shelf.written_groups == body.group_changes:
+    containers: RedisContainers = body.containers
+    if containers.written_groups == body.group_changes:
         return []
-    shelf.written_groups = body.group_changes
+    containers.written_groups = body.group_changes
     if not body.groups:
         return [[b"DEL", _GROUPS]]
     return [[b"SET", _GROUPS, encode([[name, group.pack()] for name, group in body.groups.items()])]]

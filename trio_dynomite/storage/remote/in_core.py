@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
-from trio_dynomite.data.cells import Cells, ShelvedCells
+from trio_dynomite.data.cells import Cells, PythonCells
 from trio_dynomite.data.effect import Flat
 from trio_dynomite.data.record import COUNTS, Record
 from trio_dynomite.native import why_missing
@@ -150,7 +150,7 @@ class NativeListedStore(BodiesInCore, ListedStore):
         super().set(slot, key, self._adopted(new), before)
 
     def _adopted(self, record: Record) -> Record:
-        return self._bodies.adopted(record) if type(record[COUNTS]) is ShelvedCells else record
+        return self._bodies.adopted(record) if type(record[COUNTS]) is PythonCells else record
 
     def commit(self) -> None:
         """As in `ListedStore`. Also free a part of the large bodies that were deleted."""

@@ -16,9 +16,9 @@ from typing import Any, TypeVar
 
 from attrs import define, field
 
+from trio_dynomite.data.containers import MEMORY
 from trio_dynomite.data.merge import merge
 from trio_dynomite.data.record import COUNTS, STAMP, Record, newest, tombstone
-from trio_dynomite.data.shelf import MEMORY
 from trio_dynomite.data.stream import StreamBody
 from trio_dynomite.data.uses import Uses
 from trio_dynomite.protocol.frames import MISTAKES
@@ -380,7 +380,7 @@ class RemoteStore(Store):
     def restore(self, slot: int, key: bytes, record: Record, before: int) -> None:
         """As in `Store`. A stream is written whole, because the server adds entries only at its end."""
         if type(record[COUNTS]) is StreamBody:
-            record[COUNTS].shelf = MEMORY
+            record[COUNTS].containers = MEMORY
         super().restore(slot, key, record, before)
 
     def lend(self, slot: int, key: bytes, record: Record) -> Any:

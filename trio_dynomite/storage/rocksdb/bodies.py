@@ -1,15 +1,15 @@
 """Bodies on disk: what a record's header says about its body, and how to make the body from that.
 
 The header has what a body keeps up to date (digest, counts, the first expiry time, the ends of a list, the
-counters of a stream) and the number of its shelf. Cells, elements and entries have keys of their own. A
+counters of a stream) and the number of its containers. Cells, elements and entries have keys of their own. A
 module's value is in the header itself. Changes to the groups of a stream are written with the header
-(`groups.py`). A header begins with a number if its elements are long (`DiskShelf.small_at`).
+(`groups.py`). A header begins with a number if its elements are long (`DiskContainers.small_at`).
 """
 
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from trio_dynomite.data.cells import Draw, ShelvedCells
+from trio_dynomite.data.cells import Draw, PythonCells
 from trio_dynomite.data.entry_id import ID_MAX
 from trio_dynomite.data.opaque import OPAQUE, OpaqueBody
 from trio_dynomite.data.sequence import LIST, ListBody
@@ -32,9 +32,9 @@ from trio_dynomite.data.uses import (
 )
 from trio_dynomite.storage.codec import signed, signed_in
 from trio_dynomite.storage.rocksdb.cells import DiskCells
+from trio_dynomite.storage.rocksdb.containers import SMALL_AT, DiskContainers
 from trio_dynomite.storage.rocksdb.disk import Disk, Range
 from trio_dynomite.storage.rocksdb.packed_cells import KINDS
-from trio_dynomite.storage.rocksdb.shelf import SMALL_AT, DiskShelf
 
 _STREAM = "stream"
 _ALL_PARTS = (Places(0, ALL), Span(0, -1), Ids(0, ID_MAX, ALL))
@@ -43,32 +43,32 @@ _LOOKUP_ELEMENTS = 16
 
 
 def header(body: Any) -> list[Any]:
-    """Return what a record's header says about a body on a `DiskShelf`. Writes the groups of a stream."""
-    shelf: DiskShelf = body.shelf
-    fields = _cells_fields(body, shelf) if type(body) is ShelvedCells else _fields(body, shelf)
-    return fields if shelf.small_at == SMALL_AT else [shelf.small_at, *fields]
+    """Return what a record's header says about a body in `DiskContainers`. Writes the groups of a stream."""
+    containers: DiskContainers = body.containers
+    fields = _cells_fields(body, containers) if type(body) is PythonCells else _fields(body, containers)
+    return fields if containers.small_at == SMALL_AT else [containers.small_at, *fields]
 
 
-def _cells_fields(body: ShelvedCells, shelf: DiskShelf) -> list[Any]:
+def _cells_fields(body: PythonCells, containers: DiskContainers) -> list[Any]:
     scores: Any = body._scores
     dates: Any = body._expiry_index
     made, sum_, cells = signed(body.made), signed(body.sum), len(body.cells)
     if scores is None and dates is None:
-        return [body.kind, shelf.number, made, body.live, body.due_ms, sum_, cells, 0, 0]
+        return [body.kind, containers.number, made, body.live, body.due_ms, sum_, cells, 0, 0]
     sizes = [len(scores or ()), len(dates or ())]
-    fields = [body.kind, shelf.number, made, body.live, body.due_ms, sum_, cells, *sizes]
+    fields = [body.kind, containers.number, made, body.live, body.due_ms, sum_, cells, *sizes]
     fronts = [order.front if order is not None else b"" for order in (scores, dates)]
     return [*fields, *fronts] if any(fronts) else fields
 
 
-def _fields(body: Any, shelf: DiskShelf) -> list[Any]:
+def _fields(body: Any, containers: DiskContainers) -> list[Any]:
     if body.kind == LIST:
-        return [LIST, shelf.number, body.items.head, body.items.tail]
+        return [LIST, containers.number, body.items.head, body.items.tail]
     if body.kind == _STREAM:
-        shelf.groups.write(body.groups, body.group_changes)
+        containers.groups.write(body.groups, body.group_changes)
         counters = [signed(body.last_id), signed(body.max_deleted_id), body.added]
-        return [_STREAM, shelf.number, len(body.entries), *counters, body.entries.front]
-    return [OPAQUE, shelf.number, body.kind, body.payload]
+        return [_STREAM, containers.number, len(body.entries), *counters, body.entries.front]
+    return [OPAQUE, containers.number, body.kind, body.payload]
 
 
 def body_of(disk: Disk, slot: int, owner: bytes, fields: list[Any]) -> Any:
@@ -77,7 +77,7 @@ def body_of(disk: Disk, slot: int, owner: bytes, fields: list[Any]) -> Any:
     if type(fields[0]) is int:
         small_at, fields = fields[0], fields[1:]
     body = (_cells_of if fields[0] in KINDS else _other_of)(disk, slot, owner, fields)
-    body.shelf.small_at = small_at
+    body.containers.small_at = small_at
     return body
 
 
@@ -85,31 +85,31 @@ def _cells_of(disk: Disk, slot: int, owner: bytes, fields: list[Any]) -> Any:
     kind, number, made, live, due_ms, sum_, cells, scores, deadlines = fields[:9]
     sizes = {"cells": cells, "scores": scores, "deadlines": deadlines}
     fronts = dict(zip(("scores", "deadlines"), fields[9:], strict=False)) if len(fields) > 9 else None
-    shelf = DiskShelf(disk, slot, number, owner, sizes, fronts)
-    dates = shelf.order("deadlines", ()) if deadlines else None
-    return ShelvedCells(
-        kind, shelf, signed_in(made), live, due_ms, signed_in(sum_), cells - live, None, dates
+    containers = DiskContainers(disk, slot, number, owner, sizes, fronts)
+    dates = containers.order("deadlines", ()) if deadlines else None
+    return PythonCells(
+        kind, containers, signed_in(made), live, due_ms, signed_in(sum_), cells - live, None, dates
     )
 
 
 def _other_of(disk: Disk, slot: int, owner: bytes, fields: list[Any]) -> Any:
     kind, number, *rest = fields
     if kind == LIST:
-        return ListBody(DiskShelf(disk, slot, number, owner, {"head": rest[0], "tail": rest[1]}))
+        return ListBody(DiskContainers(disk, slot, number, owner, {"head": rest[0], "tail": rest[1]}))
     if kind == _STREAM:
         fronts = {"entries": rest[4]} if len(rest) > 4 else {}
-        return _stream(DiskShelf(disk, slot, number, owner, {"entries": rest[0]}, fronts), rest[1:4])
-    return OpaqueBody(rest[0], rest[1], DiskShelf(disk, slot, number, owner, {}))
+        return _stream(DiskContainers(disk, slot, number, owner, {"entries": rest[0]}, fronts), rest[1:4])
+    return OpaqueBody(rest[0], rest[1], DiskContainers(disk, slot, number, owner, {}))
 
 
-def _stream(shelf: DiskShelf, counters: list[Any]) -> StreamBody:
+def _stream(containers: DiskContainers, counters: list[Any]) -> StreamBody:
     last_id, max_deleted_id, added = counters
     ids = (signed_in(last_id), signed_in(max_deleted_id))
-    return StreamBody(shelf.entries(), *ids, added, shelf.groups.load(), shelf=shelf)
+    return StreamBody(containers.entries(), *ids, added, containers.groups.load(), containers=containers)
 
 
 def used_of(large: Mapping[bytes, Any], uses: Uses) -> list[tuple[Any, Use]]:
-    """Return the uses of these bodies on shelves, in terms of their elements."""
+    """Return the uses of these bodies in containers, in terms of their elements."""
     least: dict[Every, int]
     uses, least = list(uses), {}
     for key, use in uses:
@@ -133,13 +133,13 @@ def used_of(large: Mapping[bytes, Any], uses: Uses) -> list[tuple[Any, Use]]:
 
 
 def _members(body: Any) -> int:
-    return len(body) if isinstance(body, ShelvedCells) else 0
+    return len(body) if isinstance(body, PythonCells) else 0
 
 
 def entries_of(body: Any, use: Use) -> list[bytes]:
-    """Return the single keys that must be read from the database for a use of a body on a `DiskShelf`."""
+    """Return the single keys to read from the database for a use of a body in `DiskContainers`."""
     entries: list[bytes] = []
-    if type(body) is ShelvedCells and isinstance(use, (list, Guess)):
+    if type(body) is PythonCells and isinstance(use, (list, Guess)):
         entries = body.cells.entries_of(use if isinstance(use, list) else use.words)  # type: ignore[attr-defined]
     elif isinstance(use, (Span, Pop)) and body.kind == LIST:
         entries = body.items.entries_of(use)
@@ -155,7 +155,7 @@ def is_walk(body: Any, use: Use) -> bool:
 
 def ranges_of(body: Any, use: Use, draw: Draw | None) -> Iterable[Range]:
     """Return the ranges of keys that it reads, if they are known. Later ones may depend on earlier ones."""
-    if isinstance(body, ShelvedCells) and isinstance(use, Draws) and draw is not None:
+    if isinstance(body, PythonCells) and isinstance(use, Draws) and draw is not None:
         return _drawn(body, use.number, draw)
     if body.kind == LIST and isinstance(use, Search | Shift):
         found: Iterable[Range] = (
@@ -163,7 +163,7 @@ def ranges_of(body: Any, use: Use, draw: Draw | None) -> Iterable[Range]:
         )
         return found
     container: Any = None
-    if isinstance(body, ShelvedCells) and isinstance(use, Places | Span | Scores):
+    if isinstance(body, PythonCells) and isinstance(use, Places | Span | Scores):
         container = body.cells if isinstance(use, Places) else body._scores
     elif body.kind == LIST and isinstance(use, Span):
         container = body.items
@@ -173,7 +173,7 @@ def ranges_of(body: Any, use: Use, draw: Draw | None) -> Iterable[Range]:
     return ranges
 
 
-def _drawn(body: ShelvedCells, number: int, draw: Draw) -> Iterable[Range]:
+def _drawn(body: PythonCells, number: int, draw: Draw) -> Iterable[Range]:
     cells = body.cells
     assert isinstance(cells, DiskCells)
     if body.lists_to_draw(number):
@@ -182,12 +182,12 @@ def _drawn(body: ShelvedCells, number: int, draw: Draw) -> Iterable[Range]:
 
 
 def drop(body: Any) -> None:
-    """Delete all keys of a body, which is on a `DiskShelf`."""
+    """Delete all keys of a body, which is in `DiskContainers`."""
     if body.kind == LIST:
         body.items.drop()
     elif body.kind == _STREAM:
         body.entries.drop()
-        body.shelf.groups.drop(body.groups)
+        body.containers.groups.drop(body.groups)
     elif not isinstance(body, OpaqueBody):
         for container in filter(None, (body.cells, body._scores, body._expiry_index)):
             container.drop()

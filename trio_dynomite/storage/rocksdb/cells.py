@@ -31,7 +31,7 @@ _DRAWN_MAX = 1024
 
 
 class DiskCells:
-    """Implements `shelf.CellMap` on disk."""
+    """Implements `containers.CellMap` on disk."""
 
     __slots__ = ("_area", "_prefix", "_recent", "_sparse", "size")
 

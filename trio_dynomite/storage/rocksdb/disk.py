@@ -46,7 +46,7 @@ _RANGE_FROM = 1024
 _HOLLOW_FROM = 50_000
 """From this many keys on, the disk space of a deleted body is freed immediately."""
 _BODY_PREFIX_BYTES = 1 + 2 + 6 + 1
-"""Bytes before the container's letter in the keys of a body (`shelf.py`)."""
+"""Bytes before the container's letter in the keys of a body (`containers.py`)."""
 
 
 class Range(NamedTuple):

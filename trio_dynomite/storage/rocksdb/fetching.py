@@ -24,9 +24,9 @@ from trio_dynomite.data.cells import Draw
 from trio_dynomite.data.uses import Guess, Use
 from trio_dynomite.storage.rocksdb.bodies import entries_of, is_walk, ranges_of
 from trio_dynomite.storage.rocksdb.cache import Cache
+from trio_dynomite.storage.rocksdb.containers import is_cell
 from trio_dynomite.storage.rocksdb.disk import Area, Disk, Range
 from trio_dynomite.storage.rocksdb.ranges import Pace, Ranges
-from trio_dynomite.storage.rocksdb.shelf import is_cell
 
 _BATCH_MAX, _LARGE = 256, 64
 """Only a disk that needs no waiting gets large batches."""

@@ -32,7 +32,7 @@ Value = tuple[Any, bytes]
 
 
 class DiskOrder:
-    """Implements `shelf.Order` for scores or expiry times on disk."""
+    """Implements `containers.Order` for scores or expiry times on disk."""
 
     __slots__ = (
         *("_decode", "_area", "_encode", "_first", "_firsts"),

@@ -11,7 +11,7 @@ from math import copysign
 from struct import Struct
 from typing import Any
 
-from trio_dynomite.data.cells import HASH, SET, SORTED_SET, Cells, ShelvedCells, score_of
+from trio_dynomite.data.cells import HASH, SET, SORTED_SET, Cells, PythonCells, score_of
 from trio_dynomite.data.compact_cells import CompactCell, compact
 from trio_dynomite.data.record import DIGEST_MASK, STAMP, VALUE, Record
 from trio_dynomite.data.stamp import NODE_BITS, NODE_MASK, STAMP_BYTES
@@ -55,7 +55,7 @@ def encode_cells(body: Cells) -> bytes:
 
 def decode_cells(type_: int, data: bytes) -> Cells:
     """Decode a body of the type with this index in `KINDS`."""
-    body, at = ShelvedCells(KINDS[type_]), 2 * STAMP_BYTES
+    body, at = PythonCells(KINDS[type_]), 2 * STAMP_BYTES
     base = int.from_bytes(data[STAMP_BYTES:at])
     cells: dict[bytes, CompactCell] = {}
     while at < len(data):

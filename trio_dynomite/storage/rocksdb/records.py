@@ -16,22 +16,22 @@ Numbers are reserved in blocks, so that not each of them needs a write.
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from trio_dynomite.data.cells import SORTED_SET, Cells, ShelvedCells
+from trio_dynomite.data.cells import SORTED_SET, Cells, PythonCells
+from trio_dynomite.data.containers import MEMORY
 from trio_dynomite.data.databases import MARK
 from trio_dynomite.data.opaque import OpaqueBody
 from trio_dynomite.data.record import COUNTS, EXPIRY, STAMP, Record, has_body, newest
-from trio_dynomite.data.shelf import MEMORY
 from trio_dynomite.errors import UnreadableError
 from trio_dynomite.storage.codec import decode_record, encode_record
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.rocksdb import bodies
 from trio_dynomite.storage.rocksdb.cache import Cache, Owner
 from trio_dynomite.storage.rocksdb.calendar import DiskExpiryIndex, due
+from trio_dynomite.storage.rocksdb.containers import DiskContainers
 from trio_dynomite.storage.rocksdb.disk import Disk, Pair
 from trio_dynomite.storage.rocksdb.fetching import Fetcher
 from trio_dynomite.storage.rocksdb.journal import Journal
 from trio_dynomite.storage.rocksdb.packing import ELEMENTS_MAX, PACKED, Packing, count_of
-from trio_dynomite.storage.rocksdb.shelf import DiskShelf
 from trio_dynomite.storage.rocksdb.tallies import Tallies
 from trio_dynomite.storage.sizes import weight_of_any
 from trio_dynomite.storage.watched import Recounting
@@ -43,8 +43,8 @@ _HEAD = len(RECORDS) + _SLOT_BYTES
 HEADS = [RECORDS + slot.to_bytes(_SLOT_BYTES) for slot in range(SLOTS + 1)]
 """The start of all headers' keys."""
 CACHE_BYTES = 64 << 20
-_SHELF_WEIGHT = 12_000
-"""The estimated memory for a body on a shelf."""
+_CONTAINERS_WEIGHT = 12_000
+"""The estimated memory for a body in containers."""
 _CELLS_WEIGHT = 1400
 """That for one which has only cells: those in memory are counted apart."""
 _CELLS_SHARE = 4
@@ -59,10 +59,10 @@ def key_in(name: bytes) -> tuple[int, bytes]:
     return int.from_bytes(name[len(RECORDS) : _HEAD]), name[_HEAD:]
 
 
-def _shelved_body(record: Record) -> Any:
-    """Return the body of a record if it is on a shelf; otherwise None."""
+def _body_in_containers(record: Record) -> Any:
+    """Return the body of a record if it is in containers; otherwise None."""
     body = record[COUNTS]
-    return body if type(getattr(body, "shelf", None)) is DiskShelf else None
+    return body if type(getattr(body, "containers", None)) is DiskContainers else None
 
 
 class Book:
@@ -85,7 +85,7 @@ class Book:
         """The records whose bodies may change their form at the commit."""
         self.packing, self.packed_max, self.elements_max = packing, disk.tuning.packed_size, ELEMENTS_MAX
         self.notes: dict[bytes, tuple[int, Any]] = {}
-        """Of records in the cache: their time in the calendar and their body on a shelf, if they have any."""
+        """Of records in the cache: their time in the calendar and their body in containers, if any."""
         self.cache = make_cache(self, cache_bytes)
         self.fetcher = Fetcher(disk, self.headers, self.cache, disk.recent.wanted)
         disk.recent.bytes_max = disk.sparse.bytes_max = cache_bytes // _CELLS_SHARE
@@ -106,21 +106,21 @@ class Book:
     def loaded(self, name: bytes, data: bytes) -> Record:
         """As in `Owner`."""
         record = self._decode(name, data)
-        if (note := (due(record), _shelved_body(record))) != _NO_NOTE:
+        if (note := (due(record), _body_in_containers(record))) != _NO_NOTE:
             self.notes[name] = note
         return record
 
     def weight(self, record: Record) -> int:
         """As in `Owner`."""
         body = record[COUNTS]
-        if type(getattr(body, "shelf", None)) is not DiskShelf:
+        if type(getattr(body, "containers", None)) is not DiskContainers:
             return weight_of_any(b"", record)
-        if type(body) is ShelvedCells and body.kind != SORTED_SET and not body.due_ms:
+        if type(body) is PythonCells and body.kind != SORTED_SET and not body.due_ms:
             return _CELLS_WEIGHT
-        return _SHELF_WEIGHT + (len(body) if type(body) is OpaqueBody else 0)
+        return _CONTAINERS_WEIGHT + (len(body) if type(body) is OpaqueBody else 0)
 
-    def shelved(self, names: list[bytes]) -> dict[bytes, Any]:
-        """Return the bodies on shelves that these records in memory have, by the client's keys."""
+    def bodies_in_containers(self, names: list[bytes]) -> dict[bytes, Any]:
+        """Return the bodies in containers that these records in memory have, by the client's keys."""
         notes = self.notes
         return {name[_HEAD:]: body for name in notes.keys() & names if (body := notes[name][1]) is not None}
 
@@ -148,30 +148,34 @@ class Book:
         return stamp, value, expiry, expires_ms, body
 
     def _adopted(self, name: bytes, record: Record) -> Record:
-        """Return `record` with a body that it may keep: a small one in memory, or one on its shelf."""
+        """Return `record` with a body that it may keep: a small one in memory, or one in its containers."""
         body = record[COUNTS]
-        if type(body.shelf) is DiskShelf:
-            return record if body.shelf.owner == name else self._shelved(name, record)
-        return self.packing.adopted(record) if count_of(body) <= ELEMENTS_MAX else self._shelved(name, record)
+        if type(body.containers) is DiskContainers:
+            return record if body.containers.owner == name else self._in_containers(name, record)
+        return (
+            self.packing.adopted(record)
+            if count_of(body) <= ELEMENTS_MAX
+            else self._in_containers(name, record)
+        )
 
-    def _shelved(self, name: bytes, record: Record) -> Record:
-        """Return `record` with a copy of its body on a new shelf."""
-        shelf = DiskShelf(self._disk, key_in(name)[0], self._number(), name, {})
-        return (*record[:COUNTS], record[COUNTS].on(shelf))
+    def _in_containers(self, name: bytes, record: Record) -> Record:
+        """Return `record` with a copy of its body in new containers."""
+        containers = DiskContainers(self._disk, key_in(name)[0], self._number(), name, {})
+        return (*record[:COUNTS], record[COUNTS].on(containers))
 
     def _reshape(self, name: bytes, record: Record) -> None:
         """Give the body of a written record the form that suits its size."""
         body = record[COUNTS]
-        is_shelved, count = type(body.shelf) is DiskShelf, count_of(body)
-        if is_shelved and count > body.shelf.small_at:
+        is_in_containers, count = type(body.containers) is DiskContainers, count_of(body)
+        if is_in_containers and count > body.containers.small_at:
             return
-        small = self.packing.adopted((*record[:COUNTS], body.on(MEMORY))) if is_shelved else record
+        small = self.packing.adopted((*record[:COUNTS], body.on(MEMORY))) if is_in_containers else record
         size = len(self.packing.encode(small))
         if size > self.packed_max or count > ELEMENTS_MAX:
-            record = record if is_shelved else self._shelved(name, record)
-            shelf = record[COUNTS].shelf
-            shelf.small_at = min(shelf.small_at, count * self.packed_max // (2 * size))
-        elif is_shelved:
+            record = record if is_in_containers else self._in_containers(name, record)
+            containers = record[COUNTS].containers
+            containers.small_at = min(containers.small_at, count * self.packed_max // (2 * size))
+        elif is_in_containers:
             record = small
         self.set(name, record)
 
@@ -210,16 +214,16 @@ class Book:
         self.cache.set(name, record)
 
     def _is_as_noted(self, name: bytes, record: Record) -> bool:
-        """Whether a record has the body on a shelf and the time in the calendar that its note has."""
+        """Whether a record has the body in containers and the time in the calendar that its note has."""
         due_ms, body = self.notes.get(name, _NO_NOTE)
         return body is not None and body is record[COUNTS] and due_ms == due(record)
 
     def _note(self, name: bytes, record: Record | None) -> None:
-        """Move a record in the calendar, and delete the body that it had on a shelf."""
+        """Move a record in the calendar, and delete the body that it had in containers."""
         before_ms, former = self.notes.pop(name, _NO_NOTE)
-        due_ms, body = _NO_NOTE if record is None else (due(record), _shelved_body(record))
+        due_ms, body = _NO_NOTE if record is None else (due(record), _body_in_containers(record))
         # A scan and the cache each make their own object for a body.
-        if former is not None and (body is None or body.shelf.prefix != former.shelf.prefix):
+        if former is not None and (body is None or body.containers.prefix != former.containers.prefix):
             self.drop(former)
         if due_ms != before_ms:
             slot, key = key_in(name)
@@ -274,9 +278,9 @@ class Book:
     def _encode(self, name: bytes, record: Record) -> bytes:
         """Encode a record with its body in the present form, and note whether that should change."""
         stamp, value, expiry, expires_ms, body = record
-        if type(body.shelf) is DiskShelf:
+        if type(body.containers) is DiskContainers:
             data = encode_record((stamp, value, expiry, expires_ms, bodies.header(body)))
-            is_misshapen = count_of(body) <= body.shelf.small_at
+            is_misshapen = count_of(body) <= body.containers.small_at
         else:
             data = self.packing.encode(record)
             is_misshapen = len(data) > self.packed_max or count_of(body) > ELEMENTS_MAX

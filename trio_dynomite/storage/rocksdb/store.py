@@ -37,6 +37,7 @@ from trio_dynomite.storage.listing import Tally
 from trio_dynomite.storage.metadata import Item
 from trio_dynomite.storage.rocksdb.bodies import used_of
 from trio_dynomite.storage.rocksdb.calendar import DiskExpiryIndex
+from trio_dynomite.storage.rocksdb.containers import bodies_of
 from trio_dynomite.storage.rocksdb.disk import Area, Disk, Range
 from trio_dynomite.storage.rocksdb.fetching import Fetcher, Used
 from trio_dynomite.storage.rocksdb.figures import Syncs, figures
@@ -44,7 +45,6 @@ from trio_dynomite.storage.rocksdb.journal import Journal
 from trio_dynomite.storage.rocksdb.opening import ALWAYS, Tuning, open_database
 from trio_dynomite.storage.rocksdb.packing import NativePacking, Packing
 from trio_dynomite.storage.rocksdb.records import CACHE_BYTES, HEADS, Book, Slot
-from trio_dynomite.storage.rocksdb.shelf import bodies_of
 from trio_dynomite.storage.rocksdb.upgrade import upgrade_first, upgrade_second
 from trio_dynomite.storage.store import Store
 from trio_dynomite.storage.tombstones import has_garbage
@@ -157,7 +157,7 @@ class RocksStore(Store):
 
     def _used(self, names: list[bytes], uses: Uses) -> Used:
         """Return the uses of large bodies, once the records are here."""
-        large = self._book.shelved(names)
+        large = self._book.bodies_in_containers(names)
         return used_of(large, uses) if large else []
 
     def when_open(self, slots: Sequence[int], then: Callable[[], None], *, is_full: bool = True) -> bool:

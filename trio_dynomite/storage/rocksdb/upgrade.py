@@ -59,7 +59,7 @@ def upgrade_first(disk: Disk) -> None:
         tallies[slot].count(key, record)
         calendar.move(slot, key, 0, due(record))
         if has_body(record):
-            number = max(number, record[COUNTS].shelf.number)
+            number = max(number, record[COUNTS].containers.number)
         if count % _EVERY == 0:
             disk.commit()
     rows = [(slot, tally.row()) for slot, tally in tallies.items()]

@@ -10,9 +10,9 @@ from typing import Any
 import xxhash
 
 from trio_dynomite.data.cells import Cells, score_of
+from trio_dynomite.data.containers import MEMORY
 from trio_dynomite.data.digests import SUM_MASK
 from trio_dynomite.data.record import COUNTS, DIGEST_MASK, EXPIRES, STAMP, VALUE, Record, digest, has_body
-from trio_dynomite.data.shelf import MEMORY
 from trio_dynomite.storage.remote.store import RemoteStore
 from trio_dynomite.testing.server import held_by, is_simulated
 

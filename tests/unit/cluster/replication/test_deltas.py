@@ -144,7 +144,7 @@ def test_catch_up_answers_stop_at_the_page_size(pair: Pair, monkeypatch: pytest.
 @pytest.mark.parametrize("range_", [(-4, 0), (3, 0), (48, 0), (4, 16), (4, -1)])
 def test_digest_request_for_an_invalid_range_is_a_protocol_error(range_: tuple[int, int]) -> None:
     with pytest.raises(ProtocolError, match="no range"):
-        ranges.RangeReader(cells.ShelvedCells("set")).digests(range_)
+        ranges.RangeReader(cells.PythonCells("set")).digests(range_)
 
 
 def test_an_urgent_catch_up_fetches_whole_branches_only_while_few_differ() -> None:

@@ -4,7 +4,7 @@ from collections.abc import Callable
 
 import pytest
 
-from trio_dynomite.data.cells import HASH, ShelvedCells
+from trio_dynomite.data.cells import HASH, PythonCells
 from trio_dynomite.data.record import Record
 from trio_dynomite.errors import CommandError, ProtocolError
 from trio_dynomite.storage.contract import SLOTS
@@ -118,7 +118,7 @@ def test_a_key_that_cannot_stand_in_a_line_goes_in_base_64() -> None:
 
 def test_unsupported_values_are_refused() -> None:
     with pytest.raises(CommandError, match="strings only"):
-        DRIVER.check(b"key", (0, HASH, 0, 0, ShelvedCells(HASH)))
+        DRIVER.check(b"key", (0, HASH, 0, 0, PythonCells(HASH)))
     with pytest.raises(CommandError, match="item_size"):
         DRIVER.check(b"key", (STAMP, b"x" * (1 << 20), 0, 0, None))
     DRIVER.check(b"key", VALUE)

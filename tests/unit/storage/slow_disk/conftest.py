@@ -7,10 +7,10 @@ import pytest
 
 from tests.unit.storage.slow_disk.subject import READ_S
 from trio_dynomite.storage.rocksdb import sequence
+from trio_dynomite.storage.rocksdb.containers import BODIES
 from trio_dynomite.storage.rocksdb.disk import Area, Disk, Range
 from trio_dynomite.storage.rocksdb.fetching import Batch, Fetcher
 from trio_dynomite.storage.rocksdb.records import RECORDS
-from trio_dynomite.storage.rocksdb.shelf import BODIES
 from trio_dynomite.storage.verify import Verifier
 from trio_dynomite.testing import slow_disk
 

@@ -6,7 +6,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from trio_dynomite.data.sequence import ListBody
-from trio_dynomite.storage.redis.shelf import NotedEntries, adopt
+from trio_dynomite.storage.redis.containers import NotedEntries, adopt
 
 values = st.sampled_from([b"a", b"b", b"\x01trio-dynomite", b"c"])
 

@@ -1,4 +1,4 @@
-"""A shelf: the containers that hold the body of one record.
+"""The containers that hold the body of one record.
 
 The bodies of hashes, sets, sorted sets, lists and streams use four kinds of containers, and every storage
 engine has its own. In memory they are a dictionary split by hash (`buckets.Buckets`), a `SortedList`, a
@@ -73,7 +73,7 @@ class Order(Protocol):
         """Iterate over the values at start..stop-1."""
 
 
-class Shelf(Protocol):
+class Containers(Protocol):
     """Makes the containers of one record's body."""
 
     is_ordered: bool
@@ -97,11 +97,11 @@ class Shelf(Protocol):
 
 def is_on_disk(body: Any) -> bool:
     """Whether the last field of a record is a body whose elements are not in memory."""
-    shelf = getattr(body, "shelf", None)
-    return shelf is not None and not isinstance(shelf, MemoryShelf)
+    containers = getattr(body, "containers", None)
+    return containers is not None and not isinstance(containers, MemoryContainers)
 
 
-class MemoryShelf:
+class MemoryContainers:
     """Containers in this process's memory."""
 
     is_ordered = False
@@ -134,4 +134,4 @@ class MemoryShelf:
         return SizedEntries()
 
 
-MEMORY = MemoryShelf()
+MEMORY = MemoryContainers()

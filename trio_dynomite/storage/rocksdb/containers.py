@@ -1,4 +1,4 @@
-"""A shelf on disk has the containers of one body. Their keys begin with the body's number.
+"""The containers on disk of one body. Their keys begin with the body's number.
 
     "B", slot (2 bytes), number (6 bytes), a letter for the container, …
 
@@ -34,8 +34,8 @@ def is_cell(key: bytes) -> bool:
     return key[_LETTER_AT] == _CELLS[0]
 
 
-class DiskShelf:
-    """Implements `shelf.Shelf` on disk, for one body."""
+class DiskContainers:
+    """Implements `containers.Containers` on disk, for one body."""
 
     __slots__ = ("_disk", "_fronts", "_groups", "number", "owner", "prefix", "sizes", "small_at")
     is_ordered = True

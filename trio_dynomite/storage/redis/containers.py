@@ -9,10 +9,10 @@ from collections.abc import Iterable
 from typing import Any
 
 from trio_dynomite.data.buckets import Buckets
+from trio_dynomite.data.containers import MemoryContainers
 from trio_dynomite.data.opaque import OpaqueBody
 from trio_dynomite.data.record import Record
 from trio_dynomite.data.sequence import LIST
-from trio_dynomite.data.shelf import MemoryShelf
 from trio_dynomite.data.sized import SizedEntries, SizedSequence
 from trio_dynomite.native import compiled
 
@@ -25,8 +25,8 @@ Note = tuple[bytes, list[bytes]]
 """A native command, and its arguments after the key."""
 
 
-class RedisShelf(MemoryShelf):
-    """Implements `shelf.Shelf` for the body at one key of a server."""
+class RedisContainers(MemoryContainers):
+    """Implements `containers.Containers` for the body at one key of a server."""
 
     def __init__(self, key: bytes) -> None:
         self.key = key
@@ -185,7 +185,7 @@ class NotedEntries(SizedEntries):
 
 def adopt(key: bytes, body: Any) -> None:
     """Give a body in memory containers that note its changes."""
-    body.shelf = RedisShelf(key)
+    body.containers = RedisContainers(key)
     if body.kind == LIST:
         body.items = NotedSequence(body.items)
     elif body.kind == "stream":
