@@ -71,7 +71,7 @@ def known(store: RocksStore) -> Any:
         [store.slot_digests([slot])[0] for slot in slots],
         [store.key_count(slot, slot) for slot in slots],
         [len(store.records[slot]) for slot in slots],
-        [store.floors[slot] for slot in slots],
+        [store.flush_stamps[slot] for slot in slots],
         {
             key
             for key in store.expiry_index.all_keys()

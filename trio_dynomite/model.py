@@ -91,7 +91,8 @@ PASSTHROUGH = Capabilities(is_remote=True, is_scannable=False, has_stamps=False)
 def node_id(name: str) -> int:
     """The number of at most 32 bits under which node `name` stamps its writes; the same everywhere.
 
-    Never 0, which marks a cutoff (`data/stamp.py`), nor so high that the next few numbers have more bits."""
+    Never 0, which marks a GC horizon (`data/stamp.py`), nor so high that the next few numbers have more
+    bits."""
     return int(min(max(xxhash.xxh32_intdigest(name.encode()), 1), _ID_MAX))
 
 

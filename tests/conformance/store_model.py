@@ -50,29 +50,29 @@ class Model:
     slot_of: Callable[[bytes], int]
     facts: dict[bytes, list[Any]] = field(factory=dict)
     """Key → packed records."""
-    floors: dict[int, int] = field(factory=dict)
-    cutoffs: dict[int, int] = field(factory=dict)
+    flush_stamps: dict[int, int] = field(factory=dict)
+    horizons: dict[int, int] = field(factory=dict)
     now_ms: int = 0
     """When it was last looked for what has expired."""
 
     def copy(self) -> "Model":
         """The same, from where both go on by themselves."""
         facts = {key: list(facts) for key, facts in self.facts.items()}
-        return evolve(self, facts=facts, floors=dict(self.floors), cutoffs=dict(self.cutoffs))
+        return evolve(self, facts=facts, flush_stamps=dict(self.flush_stamps), horizons=dict(self.horizons))
 
     # What is known
 
-    def floor(self, slot: int) -> int:
+    def flush_stamp(self, slot: int) -> int:
         """The newest flush."""
-        return self.floors.get(slot, 0)
+        return self.flush_stamps.get(slot, 0)
 
-    def cutoff(self, slot: int) -> int:
+    def horizon(self, slot: int) -> int:
         """Up to where what was dead has been forgotten."""
-        return self.cutoffs.get(slot, 0)
+        return self.horizons.get(slot, 0)
 
     def absent_at(self, slot: int) -> int:
         """The higher of both."""
-        return max(self.floor(slot), self.cutoff(slot))
+        return max(self.flush_stamp(slot), self.horizon(slot))
 
     def get(self, key: bytes) -> Record:
         """The join of all facts; of an unknown key, that it was absent."""
@@ -95,7 +95,7 @@ class Model:
 
     def slot_digest(self, slot: int) -> int:
         """What two replicas have in common that know the same."""
-        return mixed(self.sum(slot) + self.floor(slot) * SLOTS)
+        return mixed(self.sum(slot) + self.flush_stamp(slot) * SLOTS)
 
     def dead(self, slot: int) -> int:
         """Records without a value."""
@@ -116,8 +116,8 @@ class Model:
             self.flush(payload[0], payload[1], stamp)
         elif kind == RECORD:
             self.join(key, unpack_record(payload))
-        elif stamp > self.cutoff(slot):
-            new = effect.apply(self.get(key), kind, stamp, payload, expires_ms, self.cutoff(slot))
+        elif stamp > self.horizon(slot):
+            new = effect.apply(self.get(key), kind, stamp, payload, expires_ms, self.horizon(slot))
             if new is None:
                 return False
             fact = effect.apply(ABSENT, kind, stamp, payload, expires_ms)
@@ -131,12 +131,12 @@ class Model:
             self._add(key, fact, _absent(self.absent_at(slot)))
         return True
 
-    def join(self, key: bytes, record: Record, cutoff_there: int = 0) -> None:
+    def join(self, key: bytes, record: Record, horizon_there: int = 0) -> None:
         """What another replica knows of a key."""
         slot = self.slot_of(key)
-        base = _absent(self.floor(slot))
-        if cutoff_there < self.cutoff(slot):
-            drop_collected(record, self.get(key), self.cutoff(slot))
+        base = _absent(self.flush_stamp(slot))
+        if horizon_there < self.horizon(slot):
+            drop_collected(record, self.get(key), self.horizon(slot))
             base = _absent(self.absent_at(slot))
         self._add(key, record, base)
 
@@ -146,7 +146,7 @@ class Model:
         told = pack_record(fact)
         record = reduce(merge, map(unpack_record, [*facts, told]))
         is_new = key in self.facts or record != base
-        if is_new and newest(record) >= self.floor(self.slot_of(key)):
+        if is_new and newest(record) >= self.flush_stamp(self.slot_of(key)):
             self.facts[key] = [*facts, told]
 
     # What is forgotten
@@ -154,27 +154,27 @@ class Model:
     def flush(self, first: int, last: int, stamp: int) -> None:
         """Everything older in these slots is dead."""
         for slot in range(first, last + 1):
-            if stamp <= self.floor(slot):
+            if stamp <= self.flush_stamp(slot):
                 continue
-            self.floors[slot] = stamp
+            self.flush_stamps[slot] = stamp
             for key, record in [*self.records(slot)]:
                 left = merge(record, _absent(stamp))
                 self._leave(key, None if left == _absent(stamp) else left)
 
-    def collect(self, slot: int, cutoff: int) -> None:
+    def collect(self, slot: int, horizon: int) -> None:
         """Everybody has heard of all that is as old: what is dead of it is forgotten."""
-        if cutoff <= self.cutoff(slot):
+        if horizon <= self.horizon(slot):
             return
-        self.cutoffs[slot] = cutoff
+        self.horizons[slot] = horizon
         for key, record in [*self.records(slot)]:
             body = record[COUNTS]
             if isinstance(body, Cells):
                 for element, cell in [*body.cells.items()]:
-                    if _is_past(cell, cutoff):
+                    if _is_past(cell, horizon):
                         body.forget(element, cell)
                 record = refresh_value(record)
             has_dead_cells = isinstance(body, Cells) and body.dead
-            self._leave(key, record if has_dead_cells or not _is_past(record, cutoff) else None)
+            self._leave(key, record if has_dead_cells or not _is_past(record, horizon) else None)
 
     def expire(self, now_ms: int) -> None:
         """Whatever is due has no value any more."""
@@ -210,7 +210,7 @@ def _expired(record: Record, now_ms: int) -> Record | None:
     return refresh_value(record) if isinstance(body, Cells) and body.sweep(now_ms) else None
 
 
-def _is_past(record: Record, cutoff: int) -> bool:
+def _is_past(record: Record, horizon: int) -> bool:
     """Is it dead, and all of it as old?"""
-    is_dead = record[VALUE] is None and newest(record) <= cutoff
-    return is_dead and record[EXPIRES] <= milliseconds(cutoff)
+    is_dead = record[VALUE] is None and newest(record) <= horizon
+    return is_dead and record[EXPIRES] <= milliseconds(horizon)

@@ -35,12 +35,12 @@ from trio_dynomite.data.record import (
     kind,
     newest,
 )
-from trio_dynomite.data.stamp import NODE_BITS, HybridClock, cutoff_at
+from trio_dynomite.data.stamp import NODE_BITS, HybridClock, horizon_at
 from trio_dynomite.errors import CommandError
 from trio_dynomite.storage.expiry import expire, expire_key
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.memory import MemoryStore
-from trio_dynomite.storage.tombstones import raise_cutoff
+from trio_dynomite.storage.tombstones import raise_horizon
 from trio_dynomite.testing.storms.soundness import unsound
 from trio_dynomite.topology.partitioner import redis_slot
 
@@ -155,12 +155,12 @@ class Contract(RuleBasedStateMachine):
 
         `has_collected`: what is dead there has been forgotten there, too, up to where it has been here."""
         slot = redis_slot(key)
-        cutoff = self.store.cutoffs[slot] if has_collected else 0
+        horizon = self.store.horizons[slot] if has_collected else 0
         packed = record_effect(slot, there, self.other.store.get(redis_slot(there), there))[4]
         self._observe(newest(unpack_record(sent(packed))))
-        self.store.merge(slot, key, unpack_record(sent(packed)), cutoff)
-        self.model.join(key, unpack_record(sent(packed)), cutoff)
-        assert not self.store.merge(slot, key, unpack_record(sent(packed)), cutoff)
+        self.store.merge(slot, key, unpack_record(sent(packed)), horizon)
+        self.model.join(key, unpack_record(sent(packed)), horizon)
+        assert not self.store.merge(slot, key, unpack_record(sent(packed)), horizon)
         self._settle()
 
     @precondition(lambda self: self.frames)
@@ -207,9 +207,9 @@ class Contract(RuleBasedStateMachine):
             self._hear(*frame)
         self.heard = len(self.frames)
         self.time_passes(2 * SKEW_MS + 1)
-        cutoff = cutoff_at(self.now_ms - 2 * SKEW_MS)
-        self.engine.looking(self.store, [slot], lambda: raise_cutoff(self.store, slot, cutoff) and None)
-        self.model.collect(slot, cutoff)
+        horizon = horizon_at(self.now_ms - 2 * SKEW_MS)
+        self.engine.looking(self.store, [slot], lambda: raise_horizon(self.store, slot, horizon) and None)
+        self.model.collect(slot, horizon)
 
     @rule(key=keys)
     def forget(self, key: bytes) -> None:
@@ -309,8 +309,8 @@ class Contract(RuleBasedStateMachine):
                     len(dates),
                     sum(dates) & DIGEST_MASK,
                 )
-            assert store.floors[slot] == model.floor(slot)
-            assert store.cutoffs[slot] == model.cutoff(slot)
+            assert store.flush_stamps[slot] == model.flush_stamp(slot)
+            assert store.horizons[slot] == model.horizon(slot)
             assert store.absent_at[slot] == model.absent_at(slot)
 
     def teardown(self) -> None:

@@ -16,12 +16,12 @@ from tests.search import TIMES, settings_for
 from tests.writes import EVERYTHING, HASH, SET, SORTED_SET, Site, delete, expire, pop, push
 from trio_dynomite.data.digests import SUM_MASK
 from trio_dynomite.data.effect import FIELDS, Flat
-from trio_dynomite.data.stamp import NODE_BITS, cutoff_at
+from trio_dynomite.data.stamp import NODE_BITS, horizon_at
 from trio_dynomite.native import compiled, why_missing
 from trio_dynomite.storage import expiry
 from trio_dynomite.storage.memory import MemoryStore, NativeStore
 from trio_dynomite.storage.store import Store
-from trio_dynomite.storage.tombstones import raise_cutoff, slots_with_garbage
+from trio_dynomite.storage.tombstones import raise_horizon, slots_with_garbage
 from trio_dynomite.testing.storms.soundness import plain, unsound
 
 pytestmark = [
@@ -87,7 +87,7 @@ def history(make_store: type[Store], acts: list[Any], seed: int) -> list[Any]:
         if rng.random() < 0.1:
             expiry.expire(store, clock.now_ms, 100)
             for slot in sorted(slots_with_garbage(store)) if rng.random() < 0.5 else ():
-                raise_cutoff(store, slot, cutoff_at(clock.now_ms - 20))
+                raise_horizon(store, slot, horizon_at(clock.now_ms - 20))
         seen.append([total & SUM_MASK for total in store.sums if total])
     return [seen, [(repr(site.told), held(site.keyspace.store)) for site in sites]]
 

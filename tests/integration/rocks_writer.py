@@ -76,7 +76,7 @@ def main(path: Path, seed: int) -> None:
             turn(ks, rng, number)
         lengths = dict(logs(path))
         store.disk.database.flush_wal(True)
-        print(json.dumps([lengths, number, store.floors[redis_slot(COUNTER)]]), flush=True)
+        print(json.dumps([lengths, number, store.flush_stamps[redis_slot(COUNTER)]]), flush=True)
 
 
 if __name__ == "__main__":

@@ -59,7 +59,7 @@ class Machine:
     def __init__(self, path: Path) -> None:
         self.path = path
         self.lengths: dict[str, int] = {}
-        self.number = self.floor = 0
+        self.number = self.flush_stamp = 0
 
     def run(self, seed: int, for_s: float) -> None:
         """The writer runs for a while, then the machine stands still."""
@@ -73,7 +73,7 @@ class Machine:
             writer.kill()
             for line in [first, *writer.stdout]:
                 if line.endswith("\n"):
-                    self.lengths, self.number, self.floor = json.loads(line)
+                    self.lengths, self.number, self.flush_stamp = json.loads(line)
 
     def copy_files(self) -> None:
         """Keep the files as they are now."""
@@ -101,7 +101,7 @@ def test_synced_rocksdb_writes_survive_a_power_failure_intact(tmp_path: Path, se
         assert machine.number > 0
         if (number := keyspace(store, rng).get(COUNTER)) is None:
             # A flush is a commit of its own, so a later one may be the last that has reached the disk.
-            assert store.floors[SLOTS.slot(COUNTER)] > machine.floor
+            assert store.flush_stamps[SLOTS.slot(COUNTER)] > machine.flush_stamp
         else:
             assert int(number) >= machine.number
         store.close()

@@ -1,8 +1,8 @@
 """Collecting tombstones that all replicas have changes nothing that clients see.
 
 The same nodes write and hear the same things twice: once they keep every tombstone for ever, and once each
-of its own, up to a cutoff that all had agreed before. Effects come late, twice, out of order, some even from
-before the cutoff.
+of its own, up to a GC horizon that all had agreed before. Effects come late, twice, out of order, some even
+from before the GC horizon.
 """
 
 from random import Random
@@ -18,16 +18,16 @@ from tests.engines import MakeStore, examples
 from tests.writes import ELEMENTS, KEYS, NOW, Site, assert_alike, assert_sound, slots
 from trio_dynomite.data.effect import Flat
 from trio_dynomite.data.record import is_live, newest
-from trio_dynomite.data.stamp import NODE_BITS, cutoff_at
+from trio_dynomite.data.stamp import NODE_BITS, horizon_at
 from trio_dynomite.storage import expiry
-from trio_dynomite.storage.tombstones import raise_cutoff
+from trio_dynomite.storage.tombstones import raise_horizon
 from trio_dynomite.topology.partitioner import redis_slot
 
 pytestmark = pytest.mark.usefixtures("few_slots")
 STEP_MS = 10
 EPOCH_STEPS = 12
 MARGIN_MS = 50
-"""By how much a cutoff is older than the agreement; clocks differ by less."""
+"""By how much a GC horizon is older than the agreement; clocks differ by less."""
 
 
 def hash_put(ks: Any, key: bytes, rng: Random) -> None:
@@ -58,11 +58,11 @@ EVERYTHING = [*HASH, *COUNTS, *LISTS, types.set_add, types.set_remove, types.sco
 
 @define
 class Cluster:
-    """Three nodes, and the cutoff that each may raise when it likes."""
+    """Three nodes, and the GC horizon that each may raise when it likes."""
 
     sites: list[Site]
     collects: bool
-    cutoff: int = 0
+    horizon: int = 0
     agreed: int = 0
 
     def step(self, rng: Random, number: int, acts: list[Any]) -> None:
@@ -80,14 +80,14 @@ class Cluster:
             self.collect(rng.choice(self.sites))
 
     def may_come(self, effects: Flat) -> bool:
-        """What was under way when all agreed has arrived; what is older than the cutoff is told once more."""
-        return not self.cutoff < effects[3] << NODE_BITS <= self.agreed
+        """What was under way when all agreed has arrived; what is older than the horizon is told again."""
+        return not self.horizon < effects[3] << NODE_BITS <= self.agreed
 
     def collect(self, site: Site) -> None:
-        """It raises its cutoffs to what was agreed."""
+        """It raises its GC horizons to what was agreed."""
         if self.collects:
             for slot in slots():
-                raise_cutoff(site.keyspace.store, slot, self.cutoff)
+                raise_horizon(site.keyspace.store, slot, self.horizon)
 
     def agree(self, now_ms: int) -> None:
         """All learn what the others know; then nothing older can come any more."""
@@ -95,18 +95,18 @@ class Cluster:
             for to in self.sites:
                 for by in self.sites:
                     self.learn(to, by)
-        self.cutoff, self.agreed = cutoff_at(now_ms - MARGIN_MS), cutoff_at(now_ms + MARGIN_MS)
+        self.horizon, self.agreed = horizon_at(now_ms - MARGIN_MS), horizon_at(now_ms + MARGIN_MS)
 
     def learn(self, to: Site, by: Site) -> None:
-        """What a repair does: the higher cutoff first, then the records."""
+        """What a repair does: the higher horizon first, then the records."""
         mine, theirs = to.keyspace.store, by.keyspace.store
         for key in KEYS if to is not by else ():
             slot = redis_slot(key)
-            raise_cutoff(mine, slot, theirs.cutoffs[slot])
+            raise_horizon(mine, slot, theirs.horizons[slot])
             if key in theirs.records[slot]:
                 record = types.unpack_record(types.record_effect(slot, key, theirs.records[slot][key])[4])
                 to.keyspace.clock.observe(newest(record))
-                mine.merge(slot, key, record, theirs.cutoffs[slot])
+                mine.merge(slot, key, record, theirs.horizons[slot])
 
 
 def seen(ks: Any, key: bytes) -> Any:
@@ -192,7 +192,7 @@ def test_tombstones_are_eventually_collected(make_store: MakeStore) -> None:
         for site in cluster.sites:
             store = site.keyspace.store
             for slot in slots():
-                raise_cutoff(store, slot, cutoff_at(NOW + 10**9))
+                raise_horizon(store, slot, horizon_at(NOW + 10**9))
             assert not sum(store.dead)
             assert all(not record[4].dead for slot in slots() for _, record in store.scan(slot))
 

@@ -63,7 +63,7 @@ def pair(kind: str) -> list[Store]:
     stores = STORES.get(kind) or STORES.setdefault(kind, [MAKERS[kind](lambda key: SLOT) for _ in range(2)])
     for store in stores:
         store.records[SLOT].clear()
-        store.sums[SLOT] = store.dead[SLOT] = store.floors[SLOT] = store.absent_at[SLOT] = 0
+        store.sums[SLOT] = store.dead[SLOT] = store.flush_stamps[SLOT] = store.absent_at[SLOT] = 0
     return stores
 
 
@@ -80,7 +80,7 @@ def assert_told_apart(here: Store, there: Store) -> None:
     """Every digest that covers a difference differs, and no other does."""
     differing = {key for key in NAMES if known(here, key) != known(there, key)}
     ours, theirs = here.slot_digests([SLOT]), there.slot_digests([SLOT])
-    is_different = bool(differing) or here.floors[SLOT] != there.floors[SLOT]
+    is_different = bool(differing) or here.flush_stamps[SLOT] != there.flush_stamps[SLOT]
     assert (ours != theirs) is is_different
     assert (branch_digests([0] * 127 + ours) != branch_digests([0] * 127 + theirs)) is is_different
     assert (here.digest_of(NAMES) != there.digest_of(NAMES)) is bool(differing)

@@ -1,4 +1,4 @@
-"""With Dynomite's partitioners, the two parts of a slot have different replicas, and one cutoff."""
+"""With Dynomite's partitioners, the two parts of a slot have different replicas, and one GC horizon."""
 
 import pytest
 

@@ -9,7 +9,7 @@ COLLECTING = {"repair.interval": 0.5, "repair.tombstone_grace": 0.3}
 DELETE = "delete a1; wait 6; expect-info a1 tombstones 0"
 
 
-def test_restored_replica_drops_no_key_for_the_tombstone_cutoffs_of_the_former_owner() -> None:
+def test_restored_replica_drops_no_key_for_the_gc_horizons_of_the_former_owner() -> None:
     check(
         """
         wait 2; backup old b1; delete-beside a1; wait 5; expect-info a1 tombstones 0
@@ -94,7 +94,7 @@ def test_no_tombstone_is_collected_while_the_only_former_replica_with_some_write
 
 @pytest.mark.parametrize("other_keys", ["", "write a1 counter field; wait 0.2"])
 def test_a_backup_brings_no_deleted_key_back_after_the_other_replicas_were_rebuilt(other_keys: str) -> None:
-    """Their slots do not differ from those of a1, and they must get its cutoffs all the same."""
+    """Their slots do not differ from those of a1, and they must get its GC horizons all the same."""
     rebuilt = "; ".join(
         f"kill {name}; restore old {name}; start {name}; wait 8" for name in ("b1", "c1", "a1")
     )
@@ -135,7 +135,8 @@ def test_a_new_replica_keeps_the_old_fields_of_a_hash_with_a_write_of_unknown_ou
     cluster.wipe("x1")
     cluster.start("x1")
     cluster.wait(5)
-    cluster.ask("x1", "HSET {t}hash far v", level="DC_ONE")  # on a cutoff, this would replace the whole hash
+    # On a GC horizon, this would replace the whole hash.
+    cluster.ask("x1", "HSET {t}hash far v", level="DC_ONE")
 
     cluster.start()
     cluster.wait(5)

@@ -36,7 +36,7 @@ def test_racks_that_are_listed_again_make_no_quorum_with_a_replica_that_has_miss
     )
 
 
-def test_racks_listed_again_bring_no_deleted_key_back_if_they_share_a_tombstone_cutoff() -> None:
+def test_racks_listed_again_bring_no_deleted_key_back_if_they_share_a_gc_horizon() -> None:
     check(
         f"""
         {in_full_stops("a1 b1 c1 e1", "a1 b1 c1")}; delete a1; wait 8; expect-info a1 tombstones 0

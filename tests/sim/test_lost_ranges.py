@@ -71,7 +71,7 @@ def test_a_neighbour_that_shares_no_lost_slot_brings_no_deleted_key_back() -> No
 
 
 def add_keys_beside(story: Outcome, name: str, level: str) -> Outcome:
-    """Write new keys in the slots of the lost range in which `delete-beside` has left cutoffs."""
+    """Write new keys in the slots of the lost range in which `delete-beside` has left GC horizons."""
     cluster = story.stage.cluster
     keys = [f"{{{tag}}}new" for tag in (695, 325, 1459, 481, 1, 3)]
     assert {frozenset(cluster.replicas(name, key)) for key in keys} == {frozenset(REPLICAS.split())}
@@ -169,7 +169,7 @@ def test_a_wiped_replica_keeps_what_it_has_copied_from_a_returned_backup() -> No
     ["wipe b2; start b2; wait 5", "restore empty b2; kill c2; start b2; wait 5; start c2; wait 5"],
     ids=["wiped", "restored alone"],
 )
-def test_replica_learns_of_data_loss_with_the_tombstone_cutoffs_and_keeps_restored_keys(renewal: str) -> None:
+def test_replica_learns_of_data_loss_with_the_gc_horizons_and_keeps_restored_keys(renewal: str) -> None:
     """The other nodes know of these losses, too, so a2 cannot reach them."""
     check_from_empty(f"""
         {BACKED_UP_TWICE}; {restored("empty", REPLICAS)}; kill a2 b2; restore full a2; {renewal}; kill c2

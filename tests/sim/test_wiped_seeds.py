@@ -314,7 +314,7 @@ def test_wiped_nodes_that_restart_delete_no_keys_of_others(wiped, others, seeds,
     assert_whole(cluster)
 
 
-def test_tombstone_cutoffs_of_a_wiped_node_delete_no_keys_after_another_has_copied_them():
+def test_gc_horizons_of_a_wiped_node_delete_no_keys_after_another_has_copied_them():
     cluster = on_disks(seeds="a1")
     cluster.kill("b1")
     cluster.wait(1.5)
@@ -332,7 +332,7 @@ def test_tombstone_cutoffs_of_a_wiped_node_delete_no_keys_after_another_has_copi
     assert_whole(cluster)
 
 
-def test_wiped_node_syncs_keys_that_are_older_than_its_tombstone_cutoffs():
+def test_wiped_node_syncs_keys_that_are_older_than_its_gc_horizons():
     cluster = on_disks(seeds="a1")
     stop_around_writes(cluster)
     cluster.wipe("a1")
@@ -370,7 +370,7 @@ def test_quorum_reads_while_a_wiped_node_meets_the_others_delete_no_keys():
     assert_whole(cluster)
 
 
-def test_tombstone_cutoffs_of_a_wiped_node_bring_no_deleted_keys_back():
+def test_gc_horizons_of_a_wiped_node_bring_no_deleted_keys_back():
     cluster = on_disks(seeds="a1")
     assert cluster.ask("a1", f"SET {KEYS[0]} paid") == "OK"
     cluster.wait(0.1)
@@ -410,7 +410,7 @@ def stopped_when_they_meet(nodes):
     return cluster
 
 
-def test_handoff_keeps_keys_older_than_the_tombstone_cutoffs_of_a_node_that_ran_alone():
+def test_handoff_keeps_keys_older_than_the_gc_horizons_of_a_node_that_ran_alone():
     cluster = stopped_when_they_meet("a2")
 
     start(cluster, "a2", 4)

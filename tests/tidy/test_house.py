@@ -53,8 +53,8 @@ def test_the_state_of_a_replica_changes_only_by_its_own_methods() -> None:
     assert not modules_with(r"evolve\([\w.]*own\.data|ReplicaState\(")
 
 
-def test_only_the_horizon_applies_the_cutoffs_of_other_nodes() -> None:
-    found = modules_with(r"\b(set_cutoff|raise_cutoff|drop_until|copy_afresh|RaiseCutoff)\(")
+def test_only_the_horizon_applies_the_gc_horizons_of_other_nodes() -> None:
+    found = modules_with(r"\b(set_horizon|raise_horizon|drop_until|copy_afresh|RaiseHorizon)\(")
     assert {name for name in found if name.startswith(("cluster.", "coordinator."))} == {
         "cluster.recovery.horizon",
         "cluster.recovery.collector",

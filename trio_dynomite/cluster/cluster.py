@@ -31,7 +31,7 @@ from trio_dynomite.cluster.liveness.timekeeper import Timekeeper
 from trio_dynomite.cluster.map.members import Members
 from trio_dynomite.cluster.recovery.collector import Collector
 from trio_dynomite.cluster.recovery.data_ring import DataRing
-from trio_dynomite.cluster.recovery.horizon import Horizon
+from trio_dynomite.cluster.recovery.horizon import Horizons
 from trio_dynomite.cluster.recovery.lag import Lag
 from trio_dynomite.cluster.recovery.losses import Losses
 from trio_dynomite.cluster.recovery.record_server import RecordServer
@@ -56,23 +56,25 @@ class Cluster:
     ) -> None:
         self.roster = roster
         self._make_replica()
-        self.members = Members(roster, known, self.identity, self.sources, self.runs, self.horizon, self.keep)
+        self.members = Members(
+            roster, known, self.identity, self.sources, self.runs, self.horizons, self.keep
+        )
         self._make_liveness()
         self._make_bootstrap()
         self._make_connections()
         rounds = TombstoneCollection(
-            roster, self.horizon, self.clocks, lambda: self.members.discovery.may_lack_others
+            roster, self.horizons, self.clocks, lambda: self.members.discovery.may_lack_others
         )
-        self.repair = repair(roster, self.horizon, self.syncs, self.delivery, rounds, self.keep)
+        self.repair = repair(roster, self.horizons, self.syncs, self.delivery, rounds, self.keep)
 
     def _make_replica(self) -> None:
         roster = self.roster
         self.identity, self.runs = Identity(roster.node.name), Runs()
         self.data_ring = DataRing(roster.node.name)
         self.sources = Sources(self.data_ring)
-        self.horizon = Horizon(roster, self.runs, Collector(roster.store, roster.turn), self.keep)
-        self.losses = Losses(roster, self.horizon, self.keep)
-        self.partitions = Partitions(roster, self.horizon.late_until, self.keep)
+        self.horizons = Horizons(roster, self.runs, Collector(roster.store, roster.turn), self.keep)
+        self.losses = Losses(roster, self.horizons, self.keep)
+        self.partitions = Partitions(roster, self.horizons.late_until, self.keep)
         self.conflicts = self.partitions.conflicts
         self.delivery = Delivery(roster, self.identity)
         roster.replica.on_offer_taken = self.delivery.count
@@ -102,9 +104,9 @@ class Cluster:
         )
         who, data = (roster, self.identity, members), (self.data_ring, sources)
         self.syncs = Syncs(
-            roster, sources, self.horizon, losses, lambda: members.table.known_map.cluster_map is not None
+            roster, sources, self.horizons, losses, lambda: members.table.known_map.cluster_map is not None
         )
-        self.stored = StoredState(*who, *data, runs, self.horizon, losses, self.partitions)
+        self.stored = StoredState(*who, *data, runs, self.horizons, losses, self.partitions)
         self.cluster_id, self.recognition = ClusterId(*who, sources, keep), Recognition(*who, sources, keep)
         self.quorum_check = QuorumCheck(roster, members, self.detector, *data, runs, self.unsaved, keep)
         self.initial_sync = InitialSync(
@@ -134,7 +136,7 @@ class Cluster:
         )
         talk = self.handshake, self.heartbeats
         self.dialer = Dialer(roster, *talk, detector, self.leases, timekeeper, self.lag, self._link_opened)
-        records = partial(RecordServer, roster, self.data_ring, self.horizon, self.delivery)
+        records = partial(RecordServer, roster, self.data_ring, self.horizons, self.delivery)
         self.callers = Callers(
             roster, self.strangers, *talk, timekeeper, self.rhythm, self.lag, self.delivery, records
         )

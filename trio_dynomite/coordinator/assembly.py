@@ -98,7 +98,7 @@ def _add_writing(coordinator: Coordinator, overrule: Callable[[ReplicaSet], None
     executor.keep_time = coordinator.keep_time
     garbage = EarlyCollection(
         roster,
-        coordinator.cluster.horizon,
+        coordinator.cluster.horizons,
         coordinator.cluster.clocks,
         table,
         coordinator.repair.tombstones,
@@ -147,7 +147,7 @@ def _add_requests(coordinator: Coordinator) -> None:
         written.read_elsewhere,
         coordinator.cluster.initial_sync,
     )
-    comparing = Comparing(coordinator.replica, coordinator.cluster.horizon, *waiting, coordinator.unsettled)
+    comparing = Comparing(coordinator.replica, coordinator.cluster.horizons, *waiting, coordinator.unsettled)
     coordinator.quorums = router.quorums = Quorums(
         comparing, executor, forwarder, long_replies, coordinator.messages
     )
@@ -175,7 +175,7 @@ def _add_all_keys(coordinator: Coordinator) -> None:
         coordinator.written_keys,
     )
     store.on_expired, store.written_ms = expirations.expired, expirations.written_ms
-    coordinator.repair.horizon.collector.on_emptied = expirations.emptied
+    coordinator.repair.horizons.collector.on_emptied = expirations.emptied
 
 
 def _add_changes(coordinator: Coordinator) -> None:

@@ -40,12 +40,12 @@ class Expirations:
             else:
                 self.keyspace.on_expiry(event, key)
 
-    def emptied(self, key: bytes, cutoff: int) -> None:
+    def emptied(self, key: bytes, horizon: int) -> None:
         """End the expiry time of a collection without elements, if this node is its primary."""
         replica_set = self.table.of_key(key)
         if replica_set.is_ready and key not in self.keyspace.store.watched.lent:
             self.executor.collect(replica_set, replica_set.batch)
-            self.keyspace.end_expiry(key, cutoff)
+            self.keyspace.end_expiry(key, horizon)
 
     def written_ms(self, stamp: int) -> int | None:
         """As `Store.written_ms`. Timestamps follow the clock that is furthest ahead."""

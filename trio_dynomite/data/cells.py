@@ -34,7 +34,7 @@ from trio_dynomite.data.record import (
     shell,
     text,
 )
-from trio_dynomite.data.stamp import is_cutoff, pack, unpack
+from trio_dynomite.data.stamp import is_horizon, pack, unpack
 
 HASH, SET, SORTED_SET = "hash", "set", "zset"
 
@@ -509,13 +509,13 @@ def _digest(cell: CompactCell) -> int:
 def _under(cell: Record, reset: int) -> Record | None:
     """Return what `reset` leaves of a cell: of an older one only a later expiry time.
 
-    A cell that was counted up from nothing survives a cutoff, because it is younger than its base suggests.
-    The expiry time applies to the field's value under the reset, which may arrive later.
+    A cell that was counted up from nothing survives a GC horizon, because it is younger than its base
+    suggests. The expiry time applies to the field's value under the reset, which may arrive later.
     """
     stamp, value, expiry, expires_ms, counts = cell
     if stamp >= reset:
         return cell
-    if is_cutoff(reset) and is_from_nothing(cell):
+    if is_horizon(reset) and is_from_nothing(cell):
         return (reset, value, expiry, expires_ms, counts)
     return (reset, None, expiry, expires_ms, None) if expiry >= reset > 0 else None
 

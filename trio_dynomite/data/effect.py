@@ -48,7 +48,7 @@ from trio_dynomite.data.record import (
     Record,
     digest,
     has_body,
-    is_absent_at_cutoff,
+    is_absent_at_horizon,
     is_stripped,
     merge_counts,
     newest,
@@ -110,17 +110,17 @@ def apply(
     stamp: int,
     payload: Any,
     expires_ms: int,
-    cutoff: int = 0,
+    horizon: int = 0,
     containers: Containers = MEMORY,
 ) -> Record | None:
     """Return `record` after an effect; the same object if nothing changed; None for a gap.
 
-    An unknown element counts as absent at the `cutoff`. A body is changed in place.
+    An unknown element counts as absent at the `horizon`. A body is changed in place.
     """
     if kind == PUT:
         return _changed(record, written(stamp, payload, expires_ms))
     if kind in elements.ACTS:
-        return elements.apply(record, kind, stamp, payload, expires_ms, cutoff)
+        return elements.apply(record, kind, stamp, payload, expires_ms, horizon)
     if kind == EXPIRE:
         return _apply_expire(record, stamp, expires_ms)
     if kind == COUNT:
@@ -134,7 +134,7 @@ def apply(
     raise ProtocolError(f"effect of unknown kind {kind}; is the peer newer?")
 
 
-def missing_base(record: Record, kind: int, stamp: int, payload: Any, cutoff: int) -> int | None:
+def missing_base(record: Record, kind: int, stamp: int, payload: Any, horizon: int) -> int | None:
     """Whether `apply` may find a gap: None if not, else the timestamp that the effect builds on, or 0."""
     if kind == PATCH:
         parent = unpack(payload[0])
@@ -147,7 +147,7 @@ def missing_base(record: Record, kind: int, stamp: int, payload: Any, cutoff: in
         return None
     if is_stripped(record) or type(record[COUNTS]) is int:
         return 0
-    return elements.missing_base(record, kind, stamp, payload, cutoff) if kind in elements.ACTS else None
+    return elements.missing_base(record, kind, stamp, payload, horizon) if kind in elements.ACTS else None
 
 
 def _changed(record: Record, other: Record) -> Record:
@@ -165,7 +165,7 @@ def _apply_expire(record: Record, stamp: int, expires_ms: int) -> Record | None:
 
 def _apply_count(record: Record, payload: Any) -> Record | None:
     base, origin, sequence, total = unpack(payload[0]), unpack(payload[1]), payload[2], payload[3]
-    if record[STAMP] != base and not (record[STAMP] > base and is_absent_at_cutoff(record)):
+    if record[STAMP] != base and not (record[STAMP] > base and is_absent_at_horizon(record)):
         return record if record[STAMP] > base else None
     if is_stripped(record):
         return None  # it is counted on where it has not expired yet

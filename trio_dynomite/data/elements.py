@@ -16,7 +16,7 @@ from trio_dynomite.data.record import (
     STAMP,
     VALUE,
     Record,
-    is_absent_at_cutoff,
+    is_absent_at_horizon,
     is_stripped,
     merge_cells,
     merge_counts,
@@ -31,11 +31,11 @@ ACTS = frozenset([CELLS, GONE, DATES, TALLY])
 
 
 def apply(
-    record: Record, kind: int, stamp: int, payload: Any, expires_ms: int, cutoff: int = 0
+    record: Record, kind: int, stamp: int, payload: Any, expires_ms: int, horizon: int = 0
 ) -> Record | None:
     """Return `record` after an effect on elements; the same object if nothing changed; None for a gap.
 
-    An unknown element counts as absent at the `cutoff`.
+    An unknown element counts as absent at the `horizon`.
     """
     if stamp < record[STAMP]:
         return record
@@ -51,14 +51,14 @@ def apply(
         body = record[COUNTS]
         if body is not claim:
             return record  # the other type is newer
-    if not _merge_elements(body, max(record[STAMP], cutoff), kind, stamp, payload, expires_ms):
+    if not _merge_elements(body, max(record[STAMP], horizon), kind, stamp, payload, expires_ms):
         return None
     if stamp > body.made:
         body.made = stamp
     return refresh_value(record)
 
 
-def missing_base(record: Record, kind: int, stamp: int, payload: Any, cutoff: int) -> int | None:
+def missing_base(record: Record, kind: int, stamp: int, payload: Any, horizon: int) -> int | None:
     """As `effect.missing_base`."""
     if record[VALUE] is None and 0 < record[EXPIRES] <= milliseconds(stamp):
         return 0
@@ -67,7 +67,7 @@ def missing_base(record: Record, kind: int, stamp: int, payload: Any, cutoff: in
         return 0 if any(_is_gap(body, field, stamp) for field in payload[1:]) else None
     if kind != TALLY:
         return None
-    cell, base = body.cells.get(payload[1]) or tombstone(max(record[STAMP], cutoff)), unpack(payload[2])
+    cell, base = body.cells.get(payload[1]) or tombstone(max(record[STAMP], horizon)), unpack(payload[2])
     return base if cell[STAMP] < base or (cell[STAMP] == base and is_stripped(cell)) else None
 
 
@@ -159,7 +159,7 @@ def _date(body: Cells, field: bytes, stamp: int, expires_ms: int) -> None:
 def _count(body: Cells, ground: int, payload: Any) -> bool:
     element, base, origin = payload[1], unpack(payload[2]), unpack(payload[3])
     old = body.cells.get(element) or (ground, None, 0, 0, None)
-    if old[STAMP] != base and not (old[STAMP] > base and is_absent_at_cutoff(old)):
+    if old[STAMP] != base and not (old[STAMP] > base and is_absent_at_horizon(old)):
         return old[STAMP] > base
     if is_stripped(old):
         return False  # it is counted on where it has not expired yet

@@ -38,7 +38,7 @@ from trio_dynomite.data.record import (
     newest,
 )
 from trio_dynomite.data.sequence import LIST, ListBody, unpack_list
-from trio_dynomite.data.stamp import MINORITY, NODE_MASK, is_cutoff, is_partial, milliseconds
+from trio_dynomite.data.stamp import MINORITY, NODE_MASK, is_horizon, is_partial, milliseconds
 from trio_dynomite.data.stream import StreamBody
 
 STREAM = "stream"
@@ -125,8 +125,8 @@ def _dated(mine: Record, theirs: Record, reset: int, value: Any, extra: Any) -> 
     return (reset, value, expiry, expires_ms, extra)
 
 
-def drop_collected(theirs: Record, mine: Record, cutoff: int) -> None:
-    """Remove cells from `theirs` that `mine` lacks and that are as old as the `cutoff`.
+def drop_collected(theirs: Record, mine: Record, horizon: int) -> None:
+    """Remove cells from `theirs` that `mine` lacks and that are as old as the `horizon`.
 
     They are dead, but the other replica has not collected their tombstones yet.
     """
@@ -134,19 +134,19 @@ def drop_collected(theirs: Record, mine: Record, cutoff: int) -> None:
     if not isinstance(body, Cells) or not isinstance(known, Cells):
         return
     for element, cell in list(body.cells.items()):
-        may_be_new = is_from_nothing(cell) and not (is_partial(cutoff) and cell[STAMP] < cutoff)
-        is_old = max(cell[STAMP], cell[EXPIRY]) <= cutoff and not may_be_new
+        may_be_new = is_from_nothing(cell) and not (is_partial(horizon) and cell[STAMP] < horizon)
+        is_old = max(cell[STAMP], cell[EXPIRY]) <= horizon and not may_be_new
         if is_old and known.cells.get(element) is None:
             body.forget(element, cell)
 
 
-def still_counted(record: Record, cutoff: int, since: int) -> Record:
-    """Return what must stay of a string or cell that is as old as `cutoff`, or ABSENT.
+def still_counted(record: Record, horizon: int, since: int) -> Record:
+    """Return what must stay of a string or cell that is as old as `horizon`, or ABSENT.
 
     Counts have no timestamp, so they may be newer than the record looks. Those of runs that began after
     `since` are kept, with the value that they add to."""
     counts = record[COUNTS]
-    is_over = record[VALUE] is None or 0 < record[EXPIRES] <= milliseconds(cutoff)
+    is_over = record[VALUE] is None or 0 < record[EXPIRES] <= milliseconds(horizon)
     if is_over or not is_counted(counts) or counts[-1][0] <= since:
         return ABSENT
     if is_from_nothing(record):
@@ -154,38 +154,38 @@ def still_counted(record: Record, cutoff: int, since: int) -> Record:
     return (record[STAMP], record[VALUE], record[EXPIRY], record[EXPIRES], counts)
 
 
-def without_old_counts(theirs: Record, cutoff: int) -> Record:
-    """Return an outdated replica's record without counts from nothing that `cutoff` may have deleted.
+def without_old_counts(theirs: Record, horizon: int) -> Record:
+    """Return an outdated replica's record without counts from nothing that `horizon` may have deleted.
 
     A merge would take them for new. The body is changed in place."""
     body = theirs[COUNTS]
     if not isinstance(body, Cells):
-        is_old = is_from_nothing(theirs) and newest(theirs) <= cutoff
-        return still_counted(theirs, cutoff, cutoff) if is_old else theirs
+        is_old = is_from_nothing(theirs) and newest(theirs) <= horizon
+        return still_counted(theirs, horizon, horizon) if is_old else theirs
     for element, cell in list(body.cells.items()):
-        if (left := without_old_counts(cell, cutoff)) is ABSENT:
+        if (left := without_old_counts(cell, horizon)) is ABSENT:
             body.forget(element, cell)
         elif left != cell:
             body.replace(element, cell, left)
     return refresh_value(theirs)
 
 
-def sparing(record: Record, other: Record, disputed_until: int, floor: int) -> Record:
-    """Return `record` with the reset of `other`, if it was begun on a disputed cutoff and `other` knows more.
+def sparing(record: Record, other: Record, disputed_until: int, flush_stamp: int) -> Record:
+    """Return `record` with the reset of `other`, if it began on a disputed horizon and `other` knows more.
 
-    Such a cutoff says only that its node had nothing older. It must delete no elements, and it must not hide
-    a deletion, or a third replica would bring back what that has deleted."""
+    Such a GC horizon says only that its node had nothing older. It must delete no elements, and it must not
+    hide a deletion, or a third replica would bring back what that has deleted."""
     reset, lower, body = record[STAMP], other[STAMP], other[COUNTS]
-    if not (lower < reset <= disputed_until and is_cutoff(reset) and isinstance(record[COUNTS], Cells)):
+    if not (lower < reset <= disputed_until and is_horizon(reset) and isinstance(record[COUNTS], Cells)):
         return record
-    is_written = lower > floor and not (is_cutoff(lower) or is_partial(lower))
+    is_written = lower > flush_stamp and not (is_horizon(lower) or is_partial(lower))
     if is_written or (isinstance(body, Cells) and any(one[STAMP] < reset for _, one in body.cells.items())):
-        return (max(lower, floor), record[VALUE], record[EXPIRY], record[EXPIRES], record[COUNTS])
+        return (max(lower, flush_stamp), record[VALUE], record[EXPIRY], record[EXPIRES], record[COUNTS])
     return record
 
 
 def tears(record: Record, other: Record) -> bool:
-    """Whether `record` was begun on a minority's cutoff, and merging would leave a part of `other`.
+    """Whether `record` was begun on a minority's GC horizon, and merging would leave a part of `other`.
 
     That minority may never have seen the older elements."""
     reset, body = record[STAMP], other[COUNTS]

@@ -26,8 +26,8 @@ first kind lost its body, the last place holds the timestamp `made` of that body
   (`Keyspace.put_item`). They are written with the value, under sequence 1. Later changes under the same
   timestamp must all be the same, so that a sequence always has the same flags.
 * A value that was counted up **from nothing** is b"" (a cell of a sorted set 0, not 0.0) with counts. Its
-  base is the timestamp at which it is known to be absent. Where the tombstone was collected that is a cutoff
-  (`storage/tombstones.py`), and the counts on both bases belong together.
+  base is the timestamp at which it is known to be absent. Where the tombstone was collected that is a GC
+  horizon (`storage/tombstones.py`), and the counts on both bases belong together.
 * An expired record keeps its timestamps and loses only its value, so replicas agree without a message,
   whenever each of them notices. Readers do not see it.
 
@@ -38,7 +38,7 @@ from typing import Any, Final, TypeAlias
 
 import xxhash
 
-from trio_dynomite.data.stamp import NODE_BITS, NODE_MASK, is_cutoff, pack
+from trio_dynomite.data.stamp import NODE_BITS, NODE_MASK, is_horizon, pack
 from trio_dynomite.errors import CommandError
 
 WRONG_TYPE = "WRONGTYPE Operation against a key holding the wrong kind of value"
@@ -88,7 +88,7 @@ def merge_cells(a: Record, b: Record) -> Record:
     if older[STAMP] == stamp:
         value = older[VALUE] if value is None else value
         counts = merge_counts(counts, older[COUNTS])
-    elif is_cutoff(stamp) and is_from_nothing(older):
+    elif is_horizon(stamp) and is_from_nothing(older):
         value, counts = older[VALUE], merge_counts(counts, older[COUNTS])
     expiry, expires_ms = max((a[EXPIRY], a[EXPIRES]), (b[EXPIRY], b[EXPIRES]))
     if expiry < stamp:
@@ -129,12 +129,12 @@ def version(record: Record) -> int:
     return int(((stamp >> NODE_BITS) + steps) << 5 | stamp & 31) & DIGEST_MASK
 
 
-def is_absent_at_cutoff(record: Record) -> bool:
-    """Whether the base of the counts is only that the key was absent at a cutoff.
+def is_absent_at_horizon(record: Record) -> bool:
+    """Whether the base of the counts is only that the key was absent at a GC horizon.
 
     A replica that counts on an older base has not collected the tombstone yet, and means the same.
     """
-    return is_cutoff(record[STAMP]) and _is_nothing(record[VALUE])
+    return is_horizon(record[STAMP]) and _is_nothing(record[VALUE])
 
 
 def _is_nothing(value: Any) -> bool:

@@ -5,12 +5,12 @@ never have the same stamp, so there are no ties. The clock is a hybrid logical c
 "Logical Physical Clocks", 2014): it follows the wall clock, never goes back, and is ahead of every stamp that
 it has seen. A full counter carries into the milliseconds.
 
-A stamp without a node belongs to no write. It is a **cutoff** (`storage/tombstones.py`), up to which every
-replica of a slot knows all writes.
+A stamp without a node belongs to no write. It is a **GC horizon** (`storage/tombstones.py`), up to which
+every replica of a slot knows all writes.
 
-A **partial** cutoff was decided without some replicas. In the place of the node it has MAJORITY or MINORITY.
-Unlike a cutoff, it deletes older counts, as the stamp of a tombstone does: a replica that was left out may
-have those of a deleted key.
+A **partial** horizon was decided without some replicas. In the place of the node it has MAJORITY or MINORITY.
+Unlike a GC horizon, it deletes older counts, as the stamp of a tombstone does: a replica that was left out
+may have those of a deleted key.
 
 If clocks differ, all nodes use the one that is furthest ahead. So a node that replaces another gives newer
 stamps than that one could, even for writes that reached no other node. To keep this true after a wrong clock
@@ -25,7 +25,7 @@ TICK = 1 << NODE_BITS
 NODE_MASK = TICK - 1
 STAMP_BYTES = 12
 MAJORITY, MINORITY = 0xFFFF_FF80, 0xFFFF_FFC0
-"""No node has these ids. With the second, the other replicas may have decided on a cutoff of their own."""
+"""No node has these ids. With the second, the other replicas may have decided on a horizon of their own."""
 CLOCKS_MS = 5_000
 """The clocks of nodes that serve differ by less."""
 _HEARD_MAX = 1 << 95
@@ -89,19 +89,19 @@ class HybridClock:
         self.observe(stamp)
 
 
-def cutoff_at(ms: int) -> int:
-    """Return the cutoff of a moment: older than all writes stamped at it or later."""
+def horizon_at(ms: int) -> int:
+    """Return the GC horizon of a moment: older than all writes stamped at it or later."""
     return ms << (COUNTER_BITS + NODE_BITS)
 
 
-def is_cutoff(stamp: int) -> bool:
-    """Whether it is a cutoff, not the stamp of a write."""
+def is_horizon(stamp: int) -> bool:
+    """Whether it is a GC horizon, not the stamp of a write."""
     return stamp > 0 and not stamp & NODE_MASK
 
 
 def expiry_at(ms: int) -> int:
     """Return the stamp of the tombstone that replaces what has expired at a moment, equal on all nodes."""
-    return cutoff_at(ms) - TICK + 1
+    return horizon_at(ms) - TICK + 1
 
 
 def is_expiry(stamp: int) -> bool:
@@ -109,14 +109,14 @@ def is_expiry(stamp: int) -> bool:
     return stamp == expiry_at(milliseconds(stamp) + 1)
 
 
-def partial_cutoff(ms: int, node: int, kind: int) -> int:
-    """Return a partial cutoff just before a moment. Different nodes make different ones."""
-    return cutoff_at(ms - 1) | (node % (1 << COUNTER_BITS)) << NODE_BITS | kind
+def partial_horizon(ms: int, node: int, kind: int) -> int:
+    """Return a partial horizon just before a moment. Different nodes make different ones."""
+    return horizon_at(ms - 1) | (node % (1 << COUNTER_BITS)) << NODE_BITS | kind
 
 
-def is_partial(cutoff: int) -> bool:
-    """Whether a cutoff was decided without some replicas."""
-    return cutoff & NODE_MASK in (MAJORITY, MINORITY)
+def is_partial(horizon: int) -> bool:
+    """Whether a GC horizon was decided without some replicas."""
+    return horizon & NODE_MASK in (MAJORITY, MINORITY)
 
 
 def milliseconds(stamp: int) -> int:

@@ -30,7 +30,7 @@ cdef class Keyspace:
     cdef list written  # the store's list; None while nobody watches any key
     cdef dict awaited, tracked, prefixes, lent  # as in `storage/watched.py`
     cdef bint is_followed
-    cdef bint may_lack_cutoffs  # as in `storage/store.py`
+    cdef bint may_lack_horizons  # as in `storage/store.py`
     cdef int event_classes  # the enabled ones
     cdef list events  # name, key, name, key… that are not published yet
 

@@ -155,7 +155,7 @@ cdef class Keyspace:
         """Read which keys are watched, and who counts their uses. Only Python code changes that."""
         watched, self.usage = store.watched, store.usage
         self.written, self.lent = store.written, watched.lent
-        self.may_lack_cutoffs = store.may_lack_cutoffs
+        self.may_lack_horizons = store.may_lack_horizons
         if self.written is not None:
             self.awaited, self.tracked, self.prefixes = watched.awaited, watched.tracked, watched.prefixes
             self.is_followed = watched.wants_all
@@ -207,7 +207,7 @@ cdef class Keyspace:
     cdef uint64_t chain(self, uint64_t digest, int slot, const uint8_t* key, size_t size) except? 0:
         """Return the joint digest of a key and the keys before it, which have `digest`.
 
-        The sum of an unknown key is the timestamp max(floor, cutoff) of the slot."""
+        The sum of an unknown key is max(flush timestamp, GC horizon) of the slot."""
         cdef Entry* entry = NULL
         cdef Sum total
         if _is_in_table(self.table, slot, key, size):
@@ -310,7 +310,7 @@ cdef class Keyspace:
         cdef Buffer* content
         cdef uint8_t[20] digits
         result[0] = delta
-        if self.may_lack_cutoffs and (entry == NULL or not entry.form):
+        if self.may_lack_horizons and (entry == NULL or not entry.form):
             self.put(slot, key, size, digits, write_number(digits, delta), 0)
             return 1
         if entry != NULL:

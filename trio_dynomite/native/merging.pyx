@@ -226,14 +226,14 @@ cdef class Merger:
         return None if record[1] is None and record[3] else record[4]
 
     cdef Spot cell_to_count(self, Site site, Body body, bytes element, Cell* cell) except *:
-        """Read the cell of an element. An unknown one was absent at the reset, or at the cutoff."""
+        """Read the cell of an element. An unknown one was absent at the reset, or at the GC horizon."""
         cdef Spot spot = locate(body, text_of(element))
         if spot.data != NULL:
             decode(spot.data, cell, base_of(body))
             cell.element = text_of(element)
             return spot
-        cdef Stamp reset = self._reset_at(site), cutoff = stamp_from_int(self.store.cutoffs[site.slot])
-        cell[0] = new_cell(text_of(element), cutoff if is_before(reset, cutoff) else reset)
+        cdef Stamp reset = self._reset_at(site), horizon = stamp_from_int(self.store.horizons[site.slot])
+        cell[0] = new_cell(text_of(element), horizon if is_before(reset, horizon) else reset)
         return spot
 
     cdef bint merge_cells(self, Site site, bytes key, Body body, int kind, Stamp stamp, list payload) except -1:

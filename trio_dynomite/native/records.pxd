@@ -170,7 +170,7 @@ cdef int read_sum(object number, Sum* total) except -1
 cdef uint64_t weight_of_origin(uint64_t clock, uint32_t node) noexcept
 cdef object stamp_as_int(uint64_t clock, uint32_t node)
 cdef Stamp stamp_from_int(object stamp)
-cdef bint is_older(Table table, Entry* entry, Stamp stamp, object floor) except -1
+cdef bint is_older(Table table, Entry* entry, Stamp stamp, object flush_stamp) except -1
 
 
 cdef inline Item* item_of(Table table, Entry* entry) noexcept:

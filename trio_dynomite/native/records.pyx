@@ -1,9 +1,9 @@
 """The records of a node in memory: a hash table for each slot, and one block of memory for each record.
 
 Python code sees the same interface as that of `storage/memory.py`: for each slot, a mapping from key to
-record (`data/record.py`). Beside it are the digest sums, the numbers of tombstones, and the timestamps
-max(floor, cutoff) of the slots (`absent_at`). Strings, tombstones, and counters with one origin need no
-Python object. Any other record is stored as its tuple.
+record (`data/record.py`). Beside it are the digest sums, the numbers of tombstones, and max(flush timestamp, GC
+horizon) of the slots (`absent_at`). Strings, tombstones, and counters with one origin need no Python object. Any other
+record is stored as its tuple.
 
 Two arrays point to entries, and the entries know their indexes there: the keys that may be evicted, and those
 that expire. So a key leaves both in the moment in which it is deleted, and neither copies its name.
@@ -416,38 +416,38 @@ cdef class Table:
                     found.append(PyBytes_FromStringAndSize(<char*>key_of(entry), entry.key_size))
         return found
 
-    def collect(self, list slots not None, cutoff, list cutoffs not None, set skipped not None):
+    def collect(self, list slots not None, horizon, list horizons not None, set skipped not None):
         """As `Store.collect_plain`. The slots in `skipped` are left to Python."""
-        cdef Stamp stamp = stamp_from_int(cutoff)
+        cdef Stamp stamp = stamp_from_int(horizon)
         cdef int64_t gone = 0
         cdef list rest = []
         cdef int slot
         for number in slots:
             slot = self.checked(number)
-            if cutoff <= cutoffs[slot]:
+            if horizon <= horizons[slot]:
                 continue
             if number in skipped or not _collect(self, slot, stamp, &gone):
                 rest.append(number)
                 continue
-            cutoffs[slot] = cutoff
+            horizons[slot] = horizon
             if not _is_past(stamp.clock, stamp.node, self.absent_at[slot]):
                 self.absent_at[slot] = stamp
         return gone, rest
 
-    def drop_older(self, int slot, floor) -> None:
+    def drop_older(self, int slot, flush_stamp) -> None:
         """Remove the records of a slot that are older than a flush. The caller counts anew.
 
         Those of a huge slot are freed later, by `free_flushed` and by new entries."""
         global _flushed
         cdef Places* places = &self.places[self.checked(slot)]
-        cdef Stamp stamp = stamp_from_int(floor)
+        cdef Stamp stamp = stamp_from_int(flush_stamp)
         cdef bint is_huge = places.used > FREED_AT_ONCE
         cdef uint32_t at
         cdef Entry* entry
         for at in range(places.size):
             _prefetch_record(places, at)
             entry = places.entries[at]
-            if places.tags[at] <= DELETED or not is_older(self, entry, stamp, floor):
+            if places.tags[at] <= DELETED or not is_older(self, entry, stamp, flush_stamp):
                 continue
             places.tags[at] = DELETED
             places.used -= 1
@@ -501,26 +501,26 @@ cdef inline void _prefetch_record(Places* places, uint32_t at) noexcept:
         prefetch(<char*><PyObject*>(<tuple>record)[4] + 64)
 
 
-cdef bint is_older(Table table, Entry* entry, Stamp stamp, object floor) except -1:
-    """Whether `newest` of `data/record.py` is below a floor, which is given in both forms."""
+cdef bint is_older(Table table, Entry* entry, Stamp stamp, object flush_stamp) except -1:
+    """Whether `newest` of `data/record.py` is below a flush timestamp, which is given in both forms."""
     if not entry.form & IS_OBJECT:
         return max(entry.clock, date_of(entry).clock) < stamp.clock
     cdef tuple record = table.record(entry)
-    if record[0] >= floor or record[2] >= floor:
+    if record[0] >= flush_stamp or record[2] >= flush_stamp:
         return False
     extra = record[4]
-    return extra is None or type(extra) is tuple or (extra if type(extra) is int else extra.made) < floor
+    return extra is None or type(extra) is tuple or (extra if type(extra) is int else extra.made) < flush_stamp
 
 
-cdef inline bint _is_past(uint64_t clock, uint32_t node, Stamp cutoff) noexcept nogil:
-    return clock < cutoff.clock or (clock == cutoff.clock and node <= cutoff.node)
+cdef inline bint _is_past(uint64_t clock, uint32_t node, Stamp horizon) noexcept nogil:
+    return clock < horizon.clock or (clock == horizon.clock and node <= horizon.node)
 
 
-cdef bint _collect(Table table, int slot, Stamp cutoff, int64_t* gone) except -1:
+cdef bint _collect(Table table, int slot, Stamp horizon, int64_t* gone) except -1:
     """Remove and count the tombstones of a slot, as `storage/tombstones.py` does. Return False if there are
     records that Python must look at."""
     cdef Places* places = &table.places[slot]
-    cdef int64_t cutoff_ms = <int64_t>(cutoff.clock >> 16)
+    cdef int64_t horizon_ms = <int64_t>(horizon.clock >> 16)
     cdef bint is_done = True
     cdef uint32_t at = 0
     cdef Entry* entry
@@ -536,13 +536,13 @@ cdef bint _collect(Table table, int slot, Stamp cutoff, int64_t* gone) except -1
             date = date_of(entry)
             if entry.form & IS_OBJECT:
                 record = table.record(entry)
-                is_done &= record[1] is not None and not 0 < record[3] <= cutoff_ms
+                is_done &= record[1] is not None and not 0 < record[3] <= horizon_ms
             elif entry.form & HAS_VALUE:
-                is_done &= not 0 < date.expires_ms <= cutoff_ms
+                is_done &= not 0 < date.expires_ms <= horizon_ms
             elif (
-                _is_past(entry.clock, entry.node, cutoff)
-                and _is_past(date.clock, date.node, cutoff)
-                and date.expires_ms <= cutoff_ms
+                _is_past(entry.clock, entry.node, horizon)
+                and _is_past(date.clock, date.node, horizon)
+                and date.expires_ms <= horizon_ms
             ):
                 table.sums[slot] = minus(
                     table.sums[slot], times(digest_of(entry), weight_of(key_of(entry), entry.key_size))
@@ -954,17 +954,17 @@ cdef class Sums:
     def __setitem__(self, int slot, object value) -> None:
         read_sum(value, &self.table.sums[self.table.checked(slot)])
 
-    def digests(self, list slots not None, list floors not None, bint is_mixed) -> list[int]:
+    def digests(self, list slots not None, list flush_stamps not None, bint is_mixed) -> list[int]:
         """As `Store.slot_digests`."""
         cdef int slot
         cdef Sum total
-        cdef Stamp floor, absent_at
+        cdef Stamp flush_stamp, absent_at
         cdef list found = []
         for slot in slots:
             total = self.table.sums[self.table.checked(slot)]
-            if floors[slot]:
-                floor = stamp_from_int(floors[slot])
-                total = plus(total, times(sum_of_stamp(floor.clock, floor.node), self.table.slot_count))
+            if flush_stamps[slot]:
+                flush_stamp = stamp_from_int(flush_stamps[slot])
+                total = plus(total, times(sum_of_stamp(flush_stamp.clock, flush_stamp.node), self.table.slot_count))
             absent_at = self.table.absent_at[slot]
             if absent_at.node == _MAJORITY or absent_at.node == _MINORITY:
                 total = plus(total, sum_of_stamp(absent_at.clock, absent_at.node))
@@ -1057,7 +1057,7 @@ cdef class Dates:
 
 @cython.final
 cdef class AbsentAt:
-    """The timestamp max(floor, cutoff), by slot. Keys without a record did not exist at that time."""
+    """The later of flush timestamp and horizon, by slot. Keys without a record did not exist at that time."""
 
     cdef Table table
 

@@ -226,7 +226,7 @@ cdef class ServerCache(Clocked):
         self.table.forget(slot, key, len(key))
         return state
 
-    def cut(self, int slot, floor) -> list[bytes]:
+    def cut(self, int slot, flush_stamp) -> list[bytes]:
         """Let the records that are older than a flush count as absent. Return the keys that are partly older, or
         not on the server yet, which stay as they are."""
         cdef Places* places = &self.table.places[self.table.checked(slot)]
@@ -234,7 +234,7 @@ cdef class ServerCache(Clocked):
         cdef uint32_t at
         cdef list left = []
         cdef bytes key
-        cdef Stamp stamp = stamp_from_int(floor)
+        cdef Stamp stamp = stamp_from_int(flush_stamp)
         for at in range(places.size):
             entry = places.entries[at]
             if places.tags[at] <= DELETED or entry.form == IS_ABSENT:
@@ -242,7 +242,7 @@ cdef class ServerCache(Clocked):
             if not entry.form & IS_OBJECT and entry.clock > stamp.clock:
                 continue
             key = key_of(entry)[:entry.key_size]
-            if not is_older(self.table, entry, stamp, floor) or entry.listed & IS_CHANGED or self._is_sent(entry):
+            if not is_older(self.table, entry, stamp, flush_stamp) or entry.listed & IS_CHANGED or self._is_sent(entry):
                 left.append(key)
             else:
                 self._keep(slot, key, None).listed &= HAS_CELLS

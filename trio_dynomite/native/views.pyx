@@ -412,7 +412,7 @@ cdef class CellsView(View):
         cdef size_t at
         cdef Merger merger = self.access.merger
         if cell.type == NOTHING:
-            if merger.store.may_lack_cutoffs or is_before(cell.stamp, merger.table.absent_at[self.slot]):
+            if merger.store.may_lack_horizons or is_before(cell.stamp, merger.table.absent_at[self.slot]):
                 return False  # see `Store.may_count_on`
         for at in range(cell.tally_count):
             one = tally_of(cell, at)

@@ -101,7 +101,7 @@ def build_coordinator(
     known[name] = Member.of(node, now_ms)
     coordinator = _make_coordinator(roster, known, settings)
     coordinator.common.topics[LATECOMERS] = Topic(
-        coordinator.cluster.horizon.latecomers, coordinator.cluster.horizon.hear
+        coordinator.cluster.horizons.latecomers, coordinator.cluster.horizons.hear
     )
     coordinator.moves.learning.rate = settings.repair.move_rate
     coordinator.moves.proposals.weights = {one.name: one.weight for one in settings.nodes}

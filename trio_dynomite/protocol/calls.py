@@ -389,8 +389,8 @@ class SlotKeys(Fields):
     """What a node has in one slot."""
 
     slot: int
-    floor: bytes
-    cutoff: bytes
+    flush_stamp: bytes
+    horizon: bytes
     digests: list[int]
     """A key's hash, its digest, the next key's hash…"""
 
@@ -399,8 +399,8 @@ class SlotDifference(Fields):
     """How the answering node's slot differs from `SlotKeys`."""
 
     slot: int
-    floor: bytes
-    cutoff: bytes
+    flush_stamp: bytes
+    horizon: bytes
     effects: Any
     """Its records that differ."""
     weight: int
@@ -434,11 +434,11 @@ class ComparePart(CompareKeys):
     parts: int
 
 
-class RaiseCutoff(NodeCall):
+class RaiseHorizon(NodeCall):
     """Ends a round of tombstone collection."""
 
     name = b"cutoff"
-    cutoff: bytes
+    horizon: bytes
     slots: list[int]
 
 
@@ -589,8 +589,8 @@ class Copy(Fields):
 
     record: bytes | None
     """Its encoded record; empty if there is none. None: the borrower's copy, after `changes`."""
-    floor: bytes
-    cutoff: bytes
+    flush_stamp: bytes
+    horizon: bytes
     is_inherited: bool
     """An earlier primary has written this version, and may have written a later one."""
     is_awaited: bool
@@ -601,7 +601,7 @@ class Copy(Fields):
     """That of the record, if there are changes."""
     uses: tuple[int | None, int] | None = None
     """Its LFU counter (None: another policy) and idle seconds, if the lender tracks uses."""
-    may_lack_cutoffs: bool = False
+    may_lack_horizons: bool = False
     """As in the lender's `Store`."""
 
 

@@ -90,8 +90,8 @@ HANDICAPS = int(Condition.LOW_MEMORY | Condition.NO_WRITES | Condition.NO_ACKS)
 """The flags of a node that cannot write everything. It reports one: the larger, the less it can."""
 BASELINE = sum([1 << bit for bit in (0, 1, 6, 10, 12, 15, 23, 24, 28, 29)])
 """The bits that every node of 0.3.0 reports, and still tests in its peers: groups, databases, passing over
-handicaps, mixed digests, deltas, stamps, Sentinel, partial cutoffs, cluster maps and whole slots. A node that
-lacks one is refused (`links/versions.py`)."""
+handicaps, mixed digests, deltas, stamps, Sentinel, partial horizons, cluster maps and whole slots. A node
+that lacks one is refused (`links/versions.py`)."""
 LOANS_IN_USE = 1 << 22
 """Sent with `Ability.LOANS`, and never read. Peers of 0.3.0 then admit no older node, which would ignore
 loans."""

@@ -99,7 +99,7 @@ class History(Fields):
     heard_ms: int = 0
     """The sender has no later write of the receiver (`replication/conflicts.py`); 0 if it cannot tell."""
     setbacks_of_peers: tuple[PeerSetbacks, ...] = ()
-    """In a WELCOME: those of the sender's neighbours. A caller needs them before it copies cutoffs."""
+    """In a WELCOME: those of the sender's neighbours. A caller needs them before it copies GC horizons."""
 
 
 class Expectation(Fields):
@@ -404,7 +404,7 @@ class NamedSlot(Fields):
 class KnownKeys(Fields):
     """What a node has in a `NamedSlot`."""
 
-    cutoff: bytes
+    horizon: bytes
     """Empty: the node wants all records of a part, and no offers."""
     groups: int
     differing: list[int]
@@ -426,16 +426,16 @@ class SyncSlots(Message):
     """For each slot, if these were named."""
     is_part: bool = False
     """The only group in `known` is a part of the only slot (`recovery/parts.py`). Needs `Ability.PARTS`."""
-    wants_cutoffs: bool = False
-    """Also asks for the cutoffs of equal slots."""
+    wants_horizons: bool = False
+    """Also asks for the GC horizons of equal slots."""
 
 
 class SlotLimits(Fields):
-    """The floor and the cutoff of a slot, as packed timestamps."""
+    """The flush timestamp and the GC horizon of a slot, as packed timestamps."""
 
     slot: int
-    floor: bytes
-    cutoff: bytes
+    flush_stamp: bytes
+    horizon: bytes
 
 
 class Slots(Message):
@@ -460,8 +460,8 @@ class Slots(Message):
     """Named slots that are huge, with their numbers of parts. Needs `Ability.PARTS`."""
     latecomers: tuple[tuple[str, bytes], ...] = ()
     """Their names, each with its packed timestamp (`recovery/horizon.py`)."""
-    equal_cutoffs: tuple[tuple[bytes, list[int]], ...] = ()
-    """Packed cutoffs, each with the equal slots of this page that have it. Only after `wants_cutoffs`."""
+    equal_horizons: tuple[tuple[bytes, list[int]], ...] = ()
+    """Packed horizons, each with the equal slots of this page that have it. Only after `wants_horizons`."""
     former_ranges: tuple[FormerRange, ...] = ()
     """Only 0.3.0 uses it."""
     is_no_source: bool = False

@@ -10,7 +10,7 @@ from trio_dynomite.storage.store import Store
 
 _SAMPLES = 64
 _NODES = range(2, MAJORITY)
-"""Other numbers mark cutoffs, expiry, and keys that another program has written."""
+"""Other numbers mark GC horizons, expiry, and keys that another program has written."""
 _OWN = range(128)
 """A node's stamps can have the next few numbers after its id, too."""
 

@@ -28,11 +28,11 @@ class Hidden:
             return
         self.on_change(name, has_value)
 
-    def flushed(self, first: int, last: int, floor: int) -> None:
-        """Note that everything older than `floor` was deleted in these slots."""
+    def flushed(self, first: int, last: int, flush_stamp: int) -> None:
+        """Note that everything older than `flush_stamp` was deleted in these slots."""
         for name, (slot, stamp) in list(self.records.items()):
-            if first <= slot <= last and stamp < floor:
-                self.note(slot, name, floor, has_value=False)
+            if first <= slot <= last and stamp < flush_stamp:
+                self.note(slot, name, flush_stamp, has_value=False)
 
     def count(self, first: int, last: int) -> int:
         """Count the records in these slots."""
@@ -43,6 +43,6 @@ class Hidden:
         """The slots with a record."""
         return {slot for slot, _ in self.records.values()}
 
-    def slots_until(self, cutoff: int) -> set[int]:
-        """Return the slots with a record that is as old as `cutoff`."""
-        return {slot for slot, stamp in self.records.values() if stamp <= cutoff}
+    def slots_until(self, horizon: int) -> set[int]:
+        """Return the slots with a record that is as old as `horizon`."""
+        return {slot for slot, stamp in self.records.values() if stamp <= horizon}

@@ -63,7 +63,7 @@ class InCore(Store):
 
     def mark(self) -> object:
         """Return a value that changes when any slot's digest does."""
-        return self.sums.mark(), list(self.floors), list(self.cutoffs)  # type: ignore[attr-defined]
+        return self.sums.mark(), list(self.flush_stamps), list(self.horizons)  # type: ignore[attr-defined]
 
     def apply(self, origin: int, effects: Flat) -> list[bytes]:
         """Merge effects; those in bytes are merged by the native core."""
@@ -73,7 +73,7 @@ class InCore(Store):
 
     def slot_digests(self, slots: list[int], *, is_mixed: bool = True) -> list[int]:
         """Return the digest of each slot."""
-        return self.sums.digests(slots, self.floors, is_mixed)  # type: ignore[attr-defined, no-any-return]
+        return self.sums.digests(slots, self.flush_stamps, is_mixed)  # type: ignore[attr-defined, no-any-return]
 
 
 @define(repr=False, slots=False)

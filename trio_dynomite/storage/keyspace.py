@@ -249,12 +249,12 @@ class StoreKeyspace(Reads):
         expired = expiry_at(record[EXPIRES])
         return tombstone(max(newest(record) + 1, expired if expired < self.clock.last else 0))
 
-    def end_expiry(self, key: bytes, cutoff: int) -> None:
-        """Remove the expiry time of a collection that was empty at `cutoff`, so that it can be collected.
+    def end_expiry(self, key: bytes, horizon: int) -> None:
+        """Remove the expiry time of a collection that was empty at `horizon`, so that it can be collected.
 
-        The timestamp follows the cutoff, so every write that is unknown here is newer."""
+        The timestamp follows the GC horizon, so every write that is unknown here is newer."""
         slot = self.store.slot_of(key)
-        record = with_expiry(self.store.get(slot, key), cutoff + 1, 0)
+        record = with_expiry(self.store.get(slot, key), horizon + 1, 0)
         self.store.set(slot, key, record)
         self.add_effect(RECORD, slot, key, self.clock.next() >> NODE_BITS, pack_record(record), 0)
 

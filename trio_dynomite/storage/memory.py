@@ -111,12 +111,12 @@ class NativeStore(BodiesInCore, MemoryStore):
 
         return usage.Usage(self._table, clock, rng)
 
-    def collect_plain(self, slots: list[int], cutoff: int) -> tuple[int, list[int]]:
+    def collect_plain(self, slots: list[int], horizon: int) -> tuple[int, list[int]]:
         """As in `Store`. The core does not say which keys it removes, and a recount must know them."""
         recount = self.watched.recount
         left = [recount.slot] if recount is not None and recount.slot in slots else []
         slots = [slot for slot in slots if slot not in left] if left else slots
-        gone, rest = self._table.collect(slots, cutoff, self.cutoffs, self.with_dead_cells)
+        gone, rest = self._table.collect(slots, horizon, self.horizons, self.with_dead_cells)
         return gone, rest + left
 
     def strip_expired(self, now_ms: int, strings_max: int, others_max: int) -> tuple[int, list[bytes]]:
@@ -125,9 +125,9 @@ class NativeStore(BodiesInCore, MemoryStore):
             return super().strip_expired(now_ms, 0, others_max)
         return self._calendar.strip(self, now_ms, strings_max, others_max)
 
-    def _rebuild(self, slot: int, floor: int) -> None:
-        self._table.drop_older(slot, floor)
-        super()._rebuild(slot, floor)
+    def _rebuild(self, slot: int, flush_stamp: int) -> None:
+        self._table.drop_older(slot, flush_stamp)
+        super()._rebuild(slot, flush_stamp)
 
     def marked(self, slot: int) -> list[bytes]:
         """Return the names in a slot that may contain a database."""

@@ -11,8 +11,8 @@ bytes) and a body of MessagePack:
 Both maps may get more entries; who does not know one skips it.
 
 A snapshot holds the store as it was at one moment, near its end. After the last slot come the keys that were
-written meanwhile, and each replaces its earlier record; `ABSENT` removes it. A floor that has risen meanwhile
-is called `flushed`, since it must delete earlier records, too. What describes the records, such as
+written meanwhile, and each replaces its earlier record; `ABSENT` removes it. A flush timestamp that has risen
+meanwhile is called `flushed`, since it must delete earlier records, too. What describes the records, such as
 the unsettled writes and the known primaries, must be of the same moment.
 """
 
@@ -49,7 +49,7 @@ _encode = msgspec.msgpack.Encoder().encode
 _decode = msgspec.msgpack.Decoder().decode
 
 NUMBERS: Mapping[str, Callable[[Store], list[int]]] = MappingProxyType(
-    {"floor": lambda store: store.floors, "cutoff": lambda store: store.cutoffs}
+    {"floor": lambda store: store.flush_stamps, "cutoff": lambda store: store.horizons}
 )
 """The timestamps that a store keeps for each slot, by their names in a snapshot."""
 
@@ -64,7 +64,9 @@ def pieces(store: Store, facts: dict[str, Any]) -> Iterator[bytes]:
 
     The store may change between two pieces if it lists its unsaved keys (`Store.list_unsaved`)."""
     unsaved = store.watched.unsaved
-    writer = _Writer(store, set() if unsaved is None else unsaved, list(store.floors), list(store.cutoffs))
+    writer = _Writer(
+        store, set() if unsaved is None else unsaved, list(store.flush_stamps), list(store.horizons)
+    )
     yield MARK + _frame({"format": FORMAT, **facts})
     for slot in range(SLOTS):
         numbers = {name: pack(kept(store)[slot]) for name, kept in NUMBERS.items() if kept(store)[slot]}
@@ -83,8 +85,8 @@ class _Writer:
     store: Store
     unsaved: set[bytes]
     """The keys that were written after the snapshot has read them."""
-    floors: list[int]
-    cutoffs: list[int]
+    flush_stamps: list[int]
+    horizons: list[int]
     """Both as they were at the start."""
     count: int = 0
     """The number of records so far."""
@@ -135,15 +137,17 @@ class _Writer:
             left = len(unsaved)
             yield piece
         piece = b"".join([self._take(key, copies) for key in unsaved.union(large, store.written or ())])
-        floors, cutoffs = list(store.floors), list(store.cutoffs)
+        flush_stamps, horizons = list(store.flush_stamps), list(store.horizons)
         store.watched.unsaved, self.facts = None, {**facts_of(store), "unsettled": store.metadata.unsettled()}
         yield piece
         while copies:
             key, steps = copies.popitem()
             yield from self._long_frame(store.slot_of(key), key, (yield from steps))
         for slot in range(SLOTS):
-            if (floors[slot], cutoffs[slot]) != (self.floors[slot], self.cutoffs[slot]):
-                yield self._page(slot, {_FLUSHED: pack(floors[slot]), "cutoff": pack(cutoffs[slot])}, [])
+            if (flush_stamps[slot], horizons[slot]) != (self.flush_stamps[slot], self.horizons[slot]):
+                yield self._page(
+                    slot, {_FLUSHED: pack(flush_stamps[slot]), "cutoff": pack(horizons[slot])}, []
+                )
 
     def _take(self, key: bytes, copies: dict[bytes, Steps], later: set[bytes] | None = None) -> bytes:
         """Return the frame of a key, or add the key to `copies`, or to `later` if it is large."""
@@ -266,12 +270,12 @@ def _frames(read: Callable[[int], bytes]) -> Iterator[Any]:
 def _merge(store: Store, slot: int, numbers: dict[str, bytes], page: list[bytes]) -> int:
     if _FLUSHED in numbers:
         store.flush(slot, slot, unpack(numbers[_FLUSHED]))
-        store.newest, store.was_flushed = max(store.newest, store.floors[slot]), False
+        store.newest, store.was_flushed = max(store.newest, store.flush_stamps[slot]), False
     for name, packed in numbers.items():
         if name in NUMBERS:
-            NUMBERS[name](store)[slot] = number = unpack(packed)  # a handoff lowers a cutoff
+            NUMBERS[name](store)[slot] = number = unpack(packed)  # a handoff lowers a GC horizon
             store.newest = max(store.newest, number)
-    store.absent_at[slot] = max(store.floors[slot], store.cutoffs[slot])
+    store.absent_at[slot] = max(store.flush_stamps[slot], store.horizons[slot])
     for key, data in zip(page[::2], page[1::2], strict=True):
         record = _unpacked(data)
         if record != ABSENT:

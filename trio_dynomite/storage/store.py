@@ -7,11 +7,11 @@ Everything happens inside a turn. For each slot the store keeps:
 * the sum of hash(key) * digest(record), updated at every write, so that comparing a slot means comparing one
   number (`data/digests.py`);
 * how many records are without a value;
-* the `floor`: the timestamp of the last flush, below which everything is deleted;
-* the `cutoff`: the timestamp up to which tombstones were collected (`tombstones.py`). All replicas have every
-  write that is as old.
+* the `flush_stamp`: the timestamp of the last flush, below which everything is deleted;
+* the `horizon`: the timestamp up to which tombstones were collected (`tombstones.py`). All replicas have
+  every write that is as old.
 
-`absent_at` has the higher of floor and cutoff.
+`absent_at` has the higher of flush timestamp and GC horizon.
 
 These hold after every call, and `tests/conformance/test_contract.py` checks them for each engine:
 
@@ -19,7 +19,7 @@ These hold after every call, and `tests/conformance/test_contract.py` checks the
   (`merge`). `apply` returns the keys with a gap, and leaves these unchanged.
 * Equal data gives equal digests, so racks can have different engines.
 * Iterating a slot returns each key once, as it was at the start, even during writes.
-* Deleted data stays deleted: late arrivals below the floor or the cutoff are dropped.
+* Deleted data stays deleted: late arrivals below the flush timestamp or the GC horizon are dropped.
 * A turn is written as a whole by `commit`. After a crash, at most the last turn is missing. If writes are
   confirmed later, the store has a `gate` that holds replies back.
 """
@@ -84,7 +84,7 @@ from trio_dynomite.storage.watched import Recounting, Watched
 
 _T = TypeVar("_T")
 OUTDATED = -1
-"""Stands for the lower cutoff of a replica that has gone back in time, and may lack deletions before ours."""
+"""Stands for the lower horizon of a replica that went back in time, and may lack deletions before ours."""
 
 
 @define(repr=False)
@@ -97,17 +97,17 @@ class Store(Listing):
     """For each slot, the digest sum. Compare modulo 2**192."""
     short_sums: set[int] = field(factory=set)
     """Slots of whose sums only the lowest 64 bits are right, because an older version has stored them."""
-    floors: list[int] = field(init=False)
+    flush_stamps: list[int] = field(init=False)
     """For each slot, the timestamp of the last flush."""
-    cutoffs: list[int] = field(init=False)
+    horizons: list[int] = field(init=False)
     """For each slot, the timestamp up to which tombstones were collected."""
     absent_at: list[int] = field(init=False)
-    """For each slot, the higher of floor and cutoff: unknown keys were absent at that time."""
+    """For each slot, the higher of flush timestamp and GC horizon: unknown keys were absent at that time."""
     disputed_until: int = 0
-    """Cutoffs up to this timestamp may have been decided without some member (`recovery/horizon.py`)."""
-    early_cutoffs: dict[object, Callable[[int, bytes], int]] = field(factory=dict)
-    """For each job that takes a huge slot's cutoff in steps: returns the cutoff that a key of a slot has got
-    already, or 0. Otherwise an outdated replica could bring back what an earlier step has removed."""
+    """GC horizons up to this timestamp may have been decided without some member (`recovery/horizon.py`)."""
+    early_horizons: dict[object, Callable[[int, bytes], int]] = field(factory=dict)
+    """For each job that takes a huge slot's GC horizon in steps: returns the GC horizon that a key of a slot
+    has got already, or 0. Otherwise an outdated replica could bring back what an earlier step has removed."""
     with_dead_cells: set[int] = field(factory=set)
     """Slots with collections that may have tombstones for elements."""
     patches: Patches = field(factory=Patches)
@@ -153,8 +153,8 @@ class Store(Listing):
     health: Health = field(factory=Health)
     may_forget: bool = False
     """Whether the server has evicted keys that other replicas may still have; see `is_lost`."""
-    may_lack_cutoffs: bool = False
-    """Whether a replica may have a partial cutoff that is unknown here. It would delete the counts on an
+    may_lack_horizons: bool = False
+    """Whether a replica may have a partial horizon that is unknown here. It would delete the counts on an
     absent key or element, so the first increment writes a value instead."""
     has_other_datacenter: bool = False
     """Whether a second primary may begin the same counter. It is set only for a storage server."""
@@ -171,7 +171,7 @@ class Store(Listing):
 
     def __attrs_post_init__(self) -> None:
         self.sums, self.dead = [0] * SLOTS, [0] * SLOTS
-        self.floors, self.cutoffs, self.absent_at = [0] * SLOTS, [0] * SLOTS, [0] * SLOTS
+        self.flush_stamps, self.horizons, self.absent_at = [0] * SLOTS, [0] * SLOTS, [0] * SLOTS
 
     @property
     def peer_gate(self) -> Gate | None:
@@ -301,16 +301,16 @@ class Store(Listing):
         """Like `is_open`, but reads a disk ahead. If not yet, `then` is called when they can be read."""
         return True
 
-    def when_collectable(self, slots: Sequence[int], cutoff: int, then: Callable[[], None]) -> bool:
-        """Like `when_open`, for `walk_garbage` up to this cutoff."""
+    def when_collectable(self, slots: Sequence[int], horizon: int, then: Callable[[], None]) -> bool:
+        """Like `when_open`, for `walk_garbage` up to this horizon."""
         return self.when_open(slots, then)
 
     def slots_to_collect(self, most: int) -> int:
         """Like `slots_at_once`, for `when_collectable`."""
         return self.slots_at_once(most)
 
-    def walk_garbage(self, slot: int, cutoff: int) -> Iterable[tuple[bytes, Record]]:
-        """Like `walk`. Records without tombstones may be left out, unless they expire by the cutoff."""
+    def walk_garbage(self, slot: int, horizon: int) -> Iterable[tuple[bytes, Record]]:
+        """Like `walk`. Records without tombstones may be left out, unless they expire by the GC horizon."""
         return self.walk(slot)
 
     def listed_authors(self) -> Iterable[int]:
@@ -444,26 +444,27 @@ class Store(Listing):
     def may_count_on(self, slot: int, dead: Record) -> bool:
         """Whether counts may begin on this tombstone of a key or element. If not, a value must be written.
 
-        Counts have no timestamp of their own. A replica with a partial cutoff after their base drops them."""
-        cutoff = self.cutoffs[slot]
-        return not (self.may_lack_cutoffs or (dead[STAMP] < cutoff and is_partial(cutoff)))
+        Counts have no timestamp of their own. A replica with a partial horizon after their base drops
+        them."""
+        horizon = self.horizons[slot]
+        return not (self.may_lack_horizons or (dead[STAMP] < horizon and is_partial(horizon)))
 
-    def cutoff_of(self, slot: int, key: bytes) -> int:
-        """Return the cutoff that a key has got: that of its slot, or an early one."""
-        return max([self.cutoffs[slot], *[of(slot, key) for of in self.early_cutoffs.values()]])
+    def horizon_of(self, slot: int, key: bytes) -> int:
+        """Return the GC horizon that a key has got: that of its slot, or an early one."""
+        return max([self.horizons[slot], *[of(slot, key) for of in self.early_horizons.values()]])
 
-    def merge(self, slot: int, key: bytes, record: Record, cutoff_there: int = 0) -> bool:
+    def merge(self, slot: int, key: bytes, record: Record, horizon_there: int = 0) -> bool:
         """Merge another replica's record of `key`. Return whether it had anything new.
 
-        If its cutoff is lower than ours, whatever is older than ours and unknown here belongs to a deleted
-        key."""
+        If its GC horizon is lower than ours, whatever is older than ours and unknown here belongs to a
+        deleted key."""
         if self.on_new is not None:
-            return self._quietly(self.merge, slot, key, record, cutoff_there)
+            return self._quietly(self.merge, slot, key, record, horizon_there)
         stamp, value, expiry, _, extra = record
-        cutoff, absent_at = self.cutoffs[slot], self.absent_at[slot]
-        if self.early_cutoffs:
-            cutoff = self.cutoff_of(slot, key)
-            absent_at = max(absent_at, cutoff)
+        horizon, absent_at = self.horizons[slot], self.absent_at[slot]
+        if self.early_horizons:
+            horizon = self.horizon_of(slot, key)
+            absent_at = max(absent_at, horizon)
         old = self.records[slot].get(key)
         if old is not None:
             self.on_record(key, old, record)
@@ -472,17 +473,17 @@ class Store(Listing):
             self.put(slot, key, stamp, value, 0)  # loans, and most of what an empty node learns
             return True
         if old is None:
-            old = tombstone(self.floors[slot] if cutoff_there >= cutoff else absent_at)
+            old = tombstone(self.flush_stamps[slot] if horizon_there >= horizon else absent_at)
         if tears(old, record) or tears(record, old):
             record = tombstone(max(newest(old), newest(record)) + 1)  # it is evicted whole
-        if cutoff_there == OUTDATED:
-            record = without_old_counts(record, cutoff)
-        if cutoff_there < cutoff:
-            drop_collected(record, old, cutoff)
+        if horizon_there == OUTDATED:
+            record = without_old_counts(record, horizon)
+        if horizon_there < horizon:
+            drop_collected(record, old, horizon)
         before, fingerprint = self.digest_here(slot, key), fingerprint_of(old)
-        disputed = self.disputed_until, self.floors[slot]
+        disputed = self.disputed_until, self.flush_stamps[slot]
         new = merge(sparing(old, record, *disputed), sparing(record, old, *disputed))
-        if (new == old and fingerprint_of(new) == fingerprint) or newest(new) < self.floors[slot]:
+        if (new == old and fingerprint_of(new) == fingerprint) or newest(new) < self.flush_stamps[slot]:
             return False
         was_stripped = type(old[COUNTS]) is int and old[EXPIRES] and new[EXPIRY] == old[EXPIRY]
         if was_stripped and new[VALUE] is not None:
@@ -584,17 +585,17 @@ class Store(Listing):
             return True
         if kind == OFFER:
             return bool(payload == mixed(self.digest_here(slot, key)))
-        old, cutoff = self.get(slot, key), self.cutoffs[slot]
-        if stamp <= cutoff or (stamp <= self.floors[slot] and kind in (PUT, EXPIRE, COUNT)):
+        old, horizon = self.get(slot, key), self.horizons[slot]
+        if stamp <= horizon or (stamp <= self.flush_stamps[slot] and kind in (PUT, EXPIRE, COUNT)):
             return True
         self.on_effect(key, old, kind, stamp, payload)
         if expires_ms and kind in elements.ACTS:
             self.dated_fields += len(payload)
         before = self.digest_here(slot, key)
-        new = effect.apply(old, kind, stamp, payload, expires_ms, cutoff, self.containers)
+        new = effect.apply(old, kind, stamp, payload, expires_ms, horizon, self.containers)
         if new is None:
             return False
-        if (new is not old or isinstance(old[COUNTS], Cells)) and newest(new) >= self.floors[slot]:
+        if (new is not old or isinstance(old[COUNTS], Cells)) and newest(new) >= self.flush_stamps[slot]:
             self.set(slot, key, new, before)
             if kind == PATCH and new is not old and has_body(new):
                 self.patches.add(key, old[STAMP], new, payload[1:])
@@ -604,24 +605,24 @@ class Store(Listing):
         """Delete everything older than `stamp` in the slots `first` to `last`, without tombstones."""
         self.was_flushed = True
         self.hidden.flushed(first, last, stamp)
-        floors, absent_at, cutoffs = self.floors, self.absent_at, self.cutoffs
+        flush_stamps, absent_at, horizons = self.flush_stamps, self.absent_at, self.horizons
         for slot, records in enumerate(self.records[first : last + 1], first):
-            if stamp > floors[slot]:
-                floors[slot] = stamp
-                absent_at[slot] = max(stamp, cutoffs[slot])
+            if stamp > flush_stamps[slot]:
+                flush_stamps[slot] = stamp
+                absent_at[slot] = max(stamp, horizons[slot])
                 if records or self.sums[slot] or self.dead[slot]:  # there are thousands, and few have
                     self._rebuild(slot, stamp)
         if self.written is not None:
             self.written.append(b"")  # a range has no key of its own
 
-    def set_cutoff(self, slot: int, cutoff: int) -> None:
-        """Set the cutoff of `slot`."""
-        self.cutoffs[slot] = cutoff
-        self.absent_at[slot] = max(cutoff, self.floors[slot])
+    def set_horizon(self, slot: int, horizon: int) -> None:
+        """Set the GC horizon of `slot`."""
+        self.horizons[slot] = horizon
+        self.absent_at[slot] = max(horizon, self.flush_stamps[slot])
 
-    def collect_plain(self, slots: list[int], cutoff: int) -> tuple[int, list[int]]:
-        """Raise the cutoff of those slots whose tombstones the native core can collect. Return how many it
-        has removed, and the other slots."""
+    def collect_plain(self, slots: list[int], horizon: int) -> tuple[int, list[int]]:
+        """Raise the GC horizon of those slots whose tombstones the native core can collect. Return how many
+        it has removed, and the other slots."""
         return 0, slots
 
     def strip_expired(self, now_ms: int, strings_max: int, others_max: int) -> tuple[int, list[bytes]]:
@@ -656,10 +657,10 @@ class Store(Listing):
         if self.usage is not None:
             self.usage.forget(key)
 
-    def _rebuild(self, slot: int, floor: int) -> None:
-        flushed = tombstone(floor)
+    def _rebuild(self, slot: int, flush_stamp: int) -> None:
+        flushed = tombstone(flush_stamp)
         records = self.records[slot]
-        gone = [key for key, record in records.items() if newest(record) < floor or record == flushed]
+        gone = [key for key, record in records.items() if newest(record) < flush_stamp or record == flushed]
         for key in gone:
             self._unlist(key)
         if len(gone) == len(records):
@@ -688,13 +689,15 @@ class Store(Listing):
 
     def mark(self) -> object:
         """Return a value that changes when any slot's digest does."""
-        return list(self.sums), list(self.floors), list(self.cutoffs)
+        return list(self.sums), list(self.flush_stamps), list(self.horizons)
 
     def slot_digests(self, slots: list[int], *, is_mixed: bool = True) -> list[int]:
-        """Return one number for each slot, equal on replicas with equal records and partial cutoffs."""
-        sums, floors, absent_at = self.sums, self.floors, self.absent_at
+        """Return one number for each slot, equal on replicas with equal records and partial horizons."""
+        sums, flush_stamps, absent_at = self.sums, self.flush_stamps, self.absent_at
         totals = [
-            sums[slot] + floors[slot] * SLOTS + (at if (at := absent_at[slot]) and is_partial(at) else 0)
+            sums[slot]
+            + flush_stamps[slot] * SLOTS
+            + (at if (at := absent_at[slot]) and is_partial(at) else 0)
             for slot in slots
         ]
         return digests_of(totals, is_mixed=is_mixed)

@@ -2,17 +2,17 @@
 
 A tombstone is kept so that it can win over an older write that arrives late. When every replica has all
 writes up to some time (`repair/tombstones.py` finds out), no older one can arrive. That time is the slot's
-**cutoff**, and tombstones that are as old are removed. An unknown key was absent at the cutoff (`Store.get`),
-so outdated records from a replica with a lower cutoff are recognised.
+**horizon**, and tombstones that are as old are removed. An unknown key was absent at the horizon
+(`Store.get`), so outdated records from a replica with a lower horizon are recognised.
 
-Replicas raise a slot's cutoff one after the other. Meanwhile, one may count up from a key's tombstone, and
-another from the cutoff. Both mean "from nothing" and are merged (`data/record.py`).
+Replicas raise a slot's horizon one after the other. Meanwhile, one may count up from a key's tombstone, and
+another from the horizon. Both mean "from nothing" and are merged (`data/record.py`).
 
-A **partial** cutoff was decided without some replicas (`coordinator/limits/garbage.py`). These lack
+A **partial** horizon was decided without some replicas (`coordinator/limits/garbage.py`). These lack
 tombstones that are gone, so they take it only after all records of the slot (`copy_afresh`).
 
 A collection that has lost its last element keeps its expiry time for concurrent writes. Its primary ends that
-time at the next cutoff, and the following round removes the record. A partial cutoff is part of its slot's
+time at the next horizon, and the following round removes the record. A partial horizon is part of its slot's
 digest.
 
 Source: Riak reaps tombstones when all primaries have answered with them; ScyllaDB's `tombstone_gc = repair`.
@@ -54,7 +54,7 @@ def worth_reading(store: Store, slots: set[int], records_max: int) -> set[int]:
     Finding them reads the whole slot. Slots with few tombstones take turns, up to about `records_max`
     records; otherwise a few deletions would make each round read the whole disk."""
     chosen = set()
-    for slot in sorted(slots, key=store.cutoffs.__getitem__):
+    for slot in sorted(slots, key=store.horizons.__getitem__):
         size = len(store.records[slot])
         if size <= _RECORDS_A_TOMBSTONE * max(1, store.dead[slot]):
             chosen.add(slot)
@@ -70,7 +70,7 @@ class Page:
 
     slot: int
     key: bytes
-    cutoff: int
+    horizon: int
     cursor: int = 0
 
 
@@ -79,80 +79,80 @@ class Sweep:
     """A huge slot that is being processed, and the keys that are left."""
 
     slot: int
-    cutoff: int
+    horizon: int
     keys: Iterator[bytes]
 
 
 @frozen
 class Emptied:
-    """A collection that had no elements at the cutoff, and is kept only for its expiry time.
+    """A collection that had no elements at the horizon, and is kept only for its expiry time.
 
     No replica may drop it by itself: its next write there would not end that time on the others."""
 
     key: bytes
-    cutoff: int
+    horizon: int
 
 
 Left = Page | Sweep | Emptied
 
 
-def raise_cutoff(store: Store, slot: int, cutoff: int) -> tuple[int, list[Left]]:
-    """Set the cutoff of `slot` and remove the tombstones up to it.
+def raise_horizon(store: Store, slot: int, horizon: int) -> tuple[int, list[Left]]:
+    """Set the horizon of `slot` and remove the tombstones up to it.
 
     Return how many records and elements were removed, and what is left to do."""
-    if cutoff <= store.cutoffs[slot]:
+    if horizon <= store.horizons[slot]:
         return 0, []
     is_clean = not has_garbage(store, slot) and not (store.usage is not None and store.dated[slot])
-    store.set_cutoff(slot, cutoff)
+    store.set_horizon(slot, horizon)
     if is_clean:
         return 0, []
     store.with_dead_cells.discard(slot)
     if store.is_huge(slot):
-        return 0, [Sweep(slot, cutoff, store.keys(slot))]
+        return 0, [Sweep(slot, horizon, store.keys(slot))]
     gone, rest = 0, list[Left]()
     with store.beside_damage():
-        gone, rest = _collect_all(store, slot, cutoff, store.walk_garbage(slot, cutoff))
+        gone, rest = _collect_all(store, slot, horizon, store.walk_garbage(slot, horizon))
     return gone, rest
 
 
 def sweep(store: Store, left: Sweep) -> tuple[int, list[Left]]:
-    """Process the next keys of a huge slot. The result is like that of `raise_cutoff`."""
+    """Process the next keys of a huge slot. The result is like that of `raise_horizon`."""
     gone, rest = 0, list[Left]()
     with store.beside_damage():
         keys = list(islice(left.keys, KEYS_A_STEP))
-        gone, rest = _collect_all(store, left.slot, left.cutoff, store.found(left.slot, keys))
+        gone, rest = _collect_all(store, left.slot, left.horizon, store.found(left.slot, keys))
         rest += [left] if keys else []
     return gone, rest
 
 
 def _collect_all(
-    store: Store, slot: int, cutoff: int, records: Iterable[tuple[bytes, Record]]
+    store: Store, slot: int, horizon: int, records: Iterable[tuple[bytes, Record]]
 ) -> tuple[int, list[Left]]:
     gone, rest = 0, list[Left]()
-    for key, record in [one for one in records if _may_be_garbage(one[1], cutoff)]:
-        if record[VALUE] is not None and 0 < record[EXPIRES] <= milliseconds(cutoff):
-            expire_key(store, key, milliseconds(cutoff))  # other replicas collect what is left of it
+    for key, record in [one for one in records if _may_be_garbage(one[1], horizon)]:
+        if record[VALUE] is not None and 0 < record[EXPIRES] <= milliseconds(horizon):
+            expire_key(store, key, milliseconds(horizon))  # other replicas collect what is left of it
             record = store.records[slot][key]
         body = record[COUNTS]
         if isinstance(body, Cells) and body.dead and body.live + body.dead > _LARGE:
-            rest.append(Page(slot, key, cutoff))
+            rest.append(Page(slot, key, horizon))
         else:
-            gone += _collect(store, slot, key, record, cutoff)
-            if _is_emptied(record, cutoff):
-                rest.append(Emptied(key, cutoff))
+            gone += _collect(store, slot, key, record, horizon)
+            if _is_emptied(record, horizon):
+                rest.append(Emptied(key, horizon))
     return gone, rest
 
 
-def _is_emptied(record: Record, cutoff: int) -> bool:
+def _is_emptied(record: Record, horizon: int) -> bool:
     """Whether the record is as in `Emptied`, and does not expire soon anyway."""
     body = record[COUNTS]
     is_empty = isinstance(body, Cells) and not body.live and not body.dead
-    return is_empty and newest(record) <= cutoff and record[EXPIRES] > milliseconds(cutoff) + CLOCKS_MS
+    return is_empty and newest(record) <= horizon and record[EXPIRES] > milliseconds(horizon) + CLOCKS_MS
 
 
-def _may_be_garbage(record: Record, cutoff: int) -> bool:
-    """Whether the record has expired by `cutoff`, or is or has a tombstone."""
-    if record[VALUE] is None or 0 < record[EXPIRES] <= milliseconds(cutoff):
+def _may_be_garbage(record: Record, horizon: int) -> bool:
+    """Whether the record has expired by `horizon`, or is or has a tombstone."""
+    if record[VALUE] is None or 0 < record[EXPIRES] <= milliseconds(horizon):
         return True
     return isinstance(record[COUNTS], Cells) and record[COUNTS].dead > 0
 
@@ -173,7 +173,7 @@ def _purge_page(store: Store, page: Page, limit: int) -> tuple[int, Page | None]
         return 0, None
     before = store.digest_here(page.slot, page.key)
     cursor, cells = body.cells.page(page.cursor, limit)
-    gone = _purge(body, cells, page.cutoff)
+    gone = _purge(body, cells, page.horizon)
     if gone:
         store.set(page.slot, page.key, refresh_value(record), before)
     elif body.dead:
@@ -184,57 +184,57 @@ def _purge_page(store: Store, page: Page, limit: int) -> tuple[int, Page | None]
 
 
 def drop_until(
-    store: Store, slot: int, cutoff: int, keys: Iterable[bytes] | None = None, since: int | None = None
+    store: Store, slot: int, horizon: int, keys: Iterable[bytes] | None = None, since: int | None = None
 ) -> int:
-    """Remove everything in `slot`, or of these keys, that is as old as `cutoff`, also live records. Return
+    """Remove everything in `slot`, or of these keys, that is as old as `horizon`, also live records. Return
     how many were changed.
 
     This is for a node whose records are older than a collection in which it had no part. Other replicas send
     what is still valid. With `since`, some counts stay (`still_counted`)."""
     records = store.scan(slot) if keys is None else store.found(slot, keys)
-    return sum([_drop(store, slot, key, record, cutoff, ABSENT, since) for key, record in records])
+    return sum([_drop(store, slot, key, record, horizon, ABSENT, since) for key, record in records])
 
 
 def copy_afresh(
-    store: Store, slot: int, cutoff: int, theirs: Mapping[bytes, Record], keys: Iterable[bytes] | None = None
+    store: Store, slot: int, horizon: int, theirs: Mapping[bytes, Record], keys: Iterable[bytes] | None = None
 ) -> int:
-    """Prepare `slot`, or these keys, for the partial cutoff of a replica that has these records there. Return
-    how many were changed.
+    """Prepare `slot`, or these keys, for the partial horizon of a replica that has these records there.
+    Return how many were changed.
 
     What is as old, and unknown there, was deleted, or written only here, and is removed. The rest stays,
-    also tombstones, since the other replica may lack them. The caller sets the cutoff, and merges `theirs`.
+    also tombstones, since the other replica may lack them. The caller sets the horizon, and merges `theirs`.
 
     A minority may lack quorum writes, so a collection that would lose elements to it is evicted whole."""
-    own, touched = store.cutoffs[slot], 0
-    if is_partial(own) and MINORITY in (own & NODE_MASK, cutoff & NODE_MASK):
+    own, touched = store.horizons[slot], 0
+    if is_partial(own) and MINORITY in (own & NODE_MASK, horizon & NODE_MASK):
         touched += _evict_disputed(store, slot, theirs)
     for key, record in store.scan(slot) if keys is None else store.found(slot, keys):
         other, has_cells = theirs.get(key, ABSENT), isinstance(record[COUNTS], Cells)
-        if cutoff & NODE_MASK == MINORITY and is_hidden(key):
+        if horizon & NODE_MASK == MINORITY and is_hidden(key):
             continue  # a transaction of the other side may need it
-        if cutoff & NODE_MASK == MINORITY and _would_be_torn(record, cutoff, other):
+        if horizon & NODE_MASK == MINORITY and _would_be_torn(record, horizon, other):
             store.set(slot, key, tombstone(max(newest(record), newest(other)) + 1))
             touched += 1
         elif other is not ABSENT:
             if has_cells and isinstance(other[COUNTS], Cells):
-                touched += _drop(store, slot, key, record, cutoff, other)
+                touched += _drop(store, slot, key, record, horizon, other)
         elif has_cells or record[VALUE] is None:
-            touched += _drop(store, slot, key, record, cutoff, ABSENT)
-        elif record[STAMP] < cutoff:  # even if it was counted or got an expiry time since
+            touched += _drop(store, slot, key, record, horizon, ABSENT)
+        elif record[STAMP] < horizon:  # even if it was counted or got an expiry time since
             store.forget(slot, key)
             touched += 1
     return touched
 
 
-def _would_be_torn(record: Record, cutoff: int, other: Record) -> bool:
+def _would_be_torn(record: Record, horizon: int, other: Record) -> bool:
     """Whether `_drop` would remove live elements of a collection, and not the whole key."""
     body, theirs = record[COUNTS], other[COUNTS]
     if not isinstance(body, Cells):
         return False
-    old = (one for one, cell in body.cells.items() if cell[VALUE] is not None and newest(cell) <= cutoff)
+    old = (one for one, cell in body.cells.items() if cell[VALUE] is not None and newest(cell) <= horizon)
     if isinstance(theirs, Cells):
         return any(theirs.cells.get(element) is None for element in old)
-    return other is ABSENT and newest(record) > cutoff and any(True for _ in old)
+    return other is ABSENT and newest(record) > horizon and any(True for _ in old)
 
 
 def _evict_disputed(store: Store, slot: int, theirs: Mapping[bytes, Record]) -> int:
@@ -246,7 +246,7 @@ def _evict_disputed(store: Store, slot: int, theirs: Mapping[bytes, Record]) -> 
         if isinstance(other[COUNTS], Cells):
             is_disputed = digest(mine) != digest(other)
         else:
-            is_disputed = mine is ABSENT and other[STAMP] < store.cutoffs[slot]
+            is_disputed = mine is ABSENT and other[STAMP] < store.horizons[slot]
         if is_disputed and other[VALUE] is not None and not is_hidden(key):
             store.set(slot, key, tombstone(max(newest(mine), newest(other)) + 1))
             evicted += 1
@@ -254,15 +254,15 @@ def _evict_disputed(store: Store, slot: int, theirs: Mapping[bytes, Record]) -> 
 
 
 def _drop(
-    store: Store, slot: int, key: bytes, record: Record, cutoff: int, kept: Record, since: int | None = None
+    store: Store, slot: int, key: bytes, record: Record, horizon: int, kept: Record, since: int | None = None
 ) -> bool:
-    """Remove what is as old as `cutoff` of a record, except for the elements that `kept` has. Return whether
+    """Remove what is as old as `horizon` of a record, except for the elements that `kept` has. Return whether
     there was any."""
 
     def left_of(old: Record) -> Record:
-        return ABSENT if since is None else still_counted(old, cutoff, since)
+        return ABSENT if since is None else still_counted(old, horizon, since)
 
-    if kept is ABSENT and newest(record) <= cutoff:
+    if kept is ABSENT and newest(record) <= horizon:
         if (left := left_of(record)) is ABSENT:
             store.forget(slot, key)
         elif left != record:
@@ -271,7 +271,7 @@ def _drop(
     body, before = record[COUNTS], store.digest_here(slot, key)
     if not isinstance(body, Cells):
         return False
-    old = [(element, cell) for element, cell in body.cells.items() if newest(cell) <= cutoff]
+    old = [(element, cell) for element, cell in body.cells.items() if newest(cell) <= horizon]
     if kept is not ABSENT:
         old = [one for one in old if kept[COUNTS].cells.get(one[0]) is None]
     old = [one for one in old if left_of(one[1]) != one[1]]
@@ -284,31 +284,31 @@ def _drop(
     return bool(old)
 
 
-def _collect(store: Store, slot: int, key: bytes, record: Record, cutoff: int) -> int:
-    """Remove the tombstones of `record` up to `cutoff`. Return how many records and elements were removed."""
+def _collect(store: Store, slot: int, key: bytes, record: Record, horizon: int) -> int:
+    """Remove the tombstones of `record` up to `horizon`. Return how many records and elements went."""
     body, gone = record[COUNTS], 0
     if isinstance(body, Cells) and body.dead:
         before = store.digest_here(slot, key)
-        gone = _purge(body, body.cells.items(), cutoff)
+        gone = _purge(body, body.cells.items(), horizon)
         if gone:
             record = refresh_value(record)
             store.set(slot, key, record, before)
         elif body.dead:
             store.with_dead_cells.add(slot)
-    if record[VALUE] is None and _is_past(record, cutoff) and not (isinstance(body, Cells) and body.dead):
+    if record[VALUE] is None and _is_past(record, horizon) and not (isinstance(body, Cells) and body.dead):
         store.forget(slot, key)
         gone += 1
     return gone
 
 
-def _purge(body: Cells, cells: Iterable[tuple[bytes, Record]], cutoff: int) -> int:
-    """Remove the elements that are tombstones up to `cutoff`. Return how many."""
-    dead = [one for one in cells if one[1][VALUE] is None and _is_past(one[1], cutoff)]
+def _purge(body: Cells, cells: Iterable[tuple[bytes, Record]], horizon: int) -> int:
+    """Remove the elements that are tombstones up to `horizon`. Return how many."""
+    dead = [one for one in cells if one[1][VALUE] is None and _is_past(one[1], horizon)]
     for element, cell in dead:
         body.forget(element, cell)
     return len(dead)
 
 
-def _is_past(record: Record, cutoff: int) -> bool:
-    """Whether a record or cell, with its expiry time, is as old as `cutoff`."""
-    return newest(record) <= cutoff and record[EXPIRES] <= milliseconds(cutoff)
+def _is_past(record: Record, horizon: int) -> bool:
+    """Whether a record or cell, with its expiry time, is as old as `horizon`."""
+    return newest(record) <= horizon and record[EXPIRES] <= milliseconds(horizon)

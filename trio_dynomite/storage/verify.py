@@ -79,7 +79,7 @@ class Check:
     """The number of records and elements that the last step has read."""
     _keys: Iterator[bytes] | None = None
     _sums: Recount | None = None
-    _floor: int = 0
+    _flush_stamp: int = 0
     _drift: tuple[int, int] | None = None
     """What a first recount has found. A second one must confirm it, or a missed write would cause a drift."""
 
@@ -109,11 +109,11 @@ class Check:
     def _recount(self) -> bool:
         store, slot, recount = self.store, self.slot, self._sums
         if self._keys is None or recount is None or not store.catch_up(recount):
-            self._keys, self._floor = store.keys(slot), store.floors[slot]
+            self._keys, self._flush_stamp = store.keys(slot), store.flush_stamps[slot]
             is_too_large = store.capabilities.is_on_disk and len(store.records[slot]) > _FOLLOWED_MAX
             self._sums = recount = Recount(store, slot, is_too_large)
             store.follow(recount)
-        if store.floors[slot] != self._floor:
+        if store.flush_stamps[slot] != self._flush_stamp:
             return True  # the flush has counted the slot
         if recount.gives_up and recount.followed:
             return True

@@ -69,7 +69,7 @@ class CellsView:
         if expires_ms:
             ks.store.dated_fields += len(payload)
         stamp = ks.clock.next()
-        new = elements.apply(record, kind, stamp, payload, expires_ms, ks.store.cutoffs[slot])
+        new = elements.apply(record, kind, stamp, payload, expires_ms, ks.store.horizons[slot])
         assert new is not None
         ks.store.set(slot, key, new, before)
         ks.add_effect(kind, slot, key, stamp >> NODE_BITS, payload, expires_ms)
@@ -127,7 +127,7 @@ class CellsView:
                 return self._reset_field(record, element, cell) if is_stripped(cell) else cell
         elif body is not None:
             record = ks.reset(slot, key, record)  # what is left of another type
-        return tombstone(max(record[STAMP], ks.store.cutoffs[slot]))
+        return tombstone(max(record[STAMP], ks.store.horizons[slot]))
 
     def _reset_field(self, record: Record, field: bytes, cell: Record) -> Record:
         """Replace an expired field by a tombstone, as `StoreKeyspace.reset` does with a key."""

@@ -77,7 +77,7 @@ class Invariants:
             self._require(ring == owners, "moves/: only the plan says who owns what")
 
     def _check_latecomers(self) -> None:
-        latecomers, store = self.coordinator.cluster.horizon.latecomers(), self.coordinator.store
+        latecomers, store = self.coordinator.cluster.horizons.latecomers(), self.coordinator.store
         if latecomers != self._latecomers and store.capabilities.is_scannable:
             self._latecomers, stored = latecomers, msgspec.msgpack.decode(store.metadata.identity)
             self._require(stored["unknown_until"] == dict(latecomers), "horizon.py: latecomers are stored")

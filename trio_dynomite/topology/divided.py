@@ -1,11 +1,11 @@
 """Divided slots: with Dynomite's partitioners, a token usually lies inside a slot.
 
-The parts of such a slot have different replicas. But a store has one cutoff for the slot, which says that it
-has all older keys. So the replicas of all parts compare the whole slot, and collect its tombstones together.
-Each keeps copies of the other parts, which no request reads.
+The parts of such a slot have different replicas. But a store has one GC horizon for the slot, which says that
+it has all older keys. So the replicas of all parts compare the whole slot, and collect its tombstones
+together. Each keeps copies of the other parts, which no request reads.
 
 These copies lag, and older versions collect each part by itself. So what a node knows of another part is
-**second-hand**: its cutoff removes nothing there, and only a new owner takes its copies.
+**second-hand**: its GC horizon removes nothing there, and only a new owner takes its copies.
 """
 
 from bisect import bisect_left

@@ -8,7 +8,7 @@ import pytest
 from tests.sim.planted.planting import find
 from trio_dynomite.coordinator.coordinator import Coordinator
 from trio_dynomite.coordinator.replication.sending import Sender
-from trio_dynomite.data.stamp import cutoff_at
+from trio_dynomite.data.stamp import horizon_at
 from trio_dynomite.native import why_missing
 from trio_dynomite.node import raw
 from trio_dynomite.protocol.requests import Limits, RequestReader
@@ -88,7 +88,7 @@ def add_a_pause_twice(patch: pytest.MonkeyPatch) -> None:
     honest = Coordinator.set_time
 
     def set_time(self: Coordinator, now_ms: int, mono_s: float) -> None:
-        self.keyspace.clock.observe(cutoff_at(now_ms + 1))
+        self.keyspace.clock.observe(horizon_at(now_ms + 1))
         honest(self, now_ms, mono_s)
 
     patch.setattr(Coordinator, "set_time", set_time)

@@ -70,7 +70,7 @@ def forget_a_digest(patch: pytest.MonkeyPatch) -> None:
 
 def keep_the_older_side(patch: pytest.MonkeyPatch) -> None:
     """Records that peers tell are not joined."""
-    patch.setattr(Replica, "merge_records", lambda self, effects, cutoffs: 0)
+    patch.setattr(Replica, "merge_records", lambda self, effects, horizons: 0)
 
 
 def lead_without_agreement(patch: pytest.MonkeyPatch) -> None:

@@ -1,4 +1,4 @@
-"""Counts survive a partial cutoff that comes between two steps of a loan, a round or a failover."""
+"""Counts survive a partial horizon that comes between two steps of a loan, a round or a failover."""
 
 from random import Random
 
@@ -58,7 +58,7 @@ def test_early_tombstone_collection_keeps_increments_of_a_key_that_is_locked_mea
     with monkeypatch.context() as patch:
         patch.setattr(EarlyCollection, "tick", lambda self: None)
         client("MULTI", ["HSET", "$a", "kept", "1", *sorted(2 * fields)], ["HDEL", "$a", *fields], "EXEC")
-        made.run_for(0.5)  # so that the cutoff is after these tombstones
+        made.run_for(0.5)  # so that the GC horizon is after these tombstones
     with monkeypatch.context() as patch:
         patch.setattr(owner, step, lambda self: held.append(self))
         cluster.run_until(lambda: held)
@@ -86,11 +86,11 @@ def test_replica_that_collects_tombstones_first_keeps_new_increments(
         patch.setattr(EarlyCollection, "tick", lambda self: None)
         client("MULTI", ["HSET", "{t}", "kept", "1", *sorted(2 * names)], ["HDEL", "{t}", *names], "EXEC")
         client("SET {t}gone 1", "DEL {t}gone")
-        made.run_for(0.5)  # so that the cutoff is after these tombstones
-    work, slow = Collector.work, made.nodes[first].coordinator.cluster.horizon.collector
+        made.run_for(0.5)  # so that the GC horizon is after these tombstones
+    work, slow = Collector.work, made.nodes[first].coordinator.cluster.horizons.collector
     monkeypatch.setattr(Collector, "work", lambda self: self is slow or work(self))
     monkeypatch.setattr(Collector, "_hurry", lambda self: None)
-    cluster.run_until(lambda: replica.repair.horizon.collector.collected >= len(names))
+    cluster.run_until(lambda: replica.repair.horizons.collector.collected >= len(names))
     assert client.all(f"HINCRBY {{t}} {names[0]} 1", "INCR {t}gone") == [1, 1]
     made.crash(first)
     made.run_for(3.0)
@@ -115,7 +115,7 @@ def test_early_tombstone_collection_in_another_datacenter_deletes_no_new_increme
     with monkeypatch.context() as patch:
         patch.setattr(EarlyCollection, "tick", lambda self: None)
         near("HSET {t} kept 1", *[f"{verb} {name} 1" for name in names for verb in ("SADD", "SREM")])
-        made.run_for(0.5)  # so that the cutoff is after these tombstones
+        made.run_for(0.5)  # so that the GC horizon is after these tombstones
         patch.setattr(EarlyCollection, "_step", lambda self: held.append(self))
         made.nodes["d2r1n1"].coordinator.eviction.garbage._begin(may_leave_out=True)
         cluster.run_until(lambda: held)
@@ -124,7 +124,7 @@ def test_early_tombstone_collection_in_another_datacenter_deletes_no_new_increme
     made.nodes["d2r1n1"].coordinator.turn.soon(held[0]._step)
     made.run_for(0.5)
     store = made.nodes[first].coordinator.store
-    assert is_partial(store.cutoffs[store.slot_of(b"{t}")])
+    assert is_partial(store.horizons[store.slot_of(b"{t}")])
     assert replies == [1, 1]
     assert far.all("HINCRBY {t} new 1", "INCR {t}new") == [2, 2]
 
@@ -155,9 +155,9 @@ def test_tombstone_collection_by_an_isolated_primary_deletes_no_new_counter(
         made = cache(3, "volatile-lru", on_server=second)
     store, adopt_all = made.nodes[first].coordinator.store, Collector.collect
 
-    def cut_off(self: Collector, slots: list[int], cutoff: int) -> None:
+    def cut_off(self: Collector, slots: list[int], horizon: int) -> None:
         made.isolate([first])
-        adopt_all(self, slots, cutoff)
+        adopt_all(self, slots, horizon)
 
     for request in ("HSET {t}old kept 1", "SET {t}deleted 5"):
         ask(made, first, request)
@@ -170,8 +170,8 @@ def test_tombstone_collection_by_an_isolated_primary_deletes_no_new_counter(
     made.run_for(3.0)
     monkeypatch.setattr(Collector, "collect", adopt_all)
     slot = store.slot_of(b"{t}")
-    assert is_partial(store.cutoffs[slot])
-    assert not made.nodes[second].coordinator.store.cutoffs[slot]
+    assert is_partial(store.horizons[slot])
+    assert not made.nodes[second].coordinator.store.horizons[slot]
 
     monkeypatch.setattr(EarlyCollection, "tick", lambda self: None)  # as with slightly fewer tombstones
     made.restart(third)
@@ -194,7 +194,7 @@ def test_tombstone_collection_by_an_isolated_primary_deletes_no_new_counter(
     assert are_alike(made)
     count()
     assert replies == [reply for total in (1, 2, 3) for reply in (*[total] * 4, b"%d" % total)]
-    assert not any([node.coordinator.store.may_lack_cutoffs for node in made.nodes.values()])
+    assert not any([node.coordinator.store.may_lack_horizons for node in made.nodes.values()])
 
 
 def test_evictions_leave_no_expiry_times_behind_and_keep_the_core_on() -> None:

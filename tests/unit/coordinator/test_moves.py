@@ -109,7 +109,7 @@ def test_deleted_keys_stay_deleted_if_a_node_is_added_again_during_its_handoff()
     cluster.start("a2")
     store = node.coordinator.store
     slots = {store.slot_of(key.encode()) for key in cluster.stored_keys("a2")}
-    while not any([store.cutoffs[slot] for slot in slots]):
+    while not any([store.horizons[slot] for slot in slots]):
         cluster.wait(0.001)
     cluster.kill("a2")
     change(cluster, "b1", add="a2")

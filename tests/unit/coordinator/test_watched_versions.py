@@ -4,8 +4,8 @@ import pytest
 
 from tests.unit.coordinator.lone_node import Lone, lone_node
 from trio_dynomite.coordinator.requests.versions import has_changed, version
-from trio_dynomite.data.stamp import cutoff_at, milliseconds
-from trio_dynomite.storage.tombstones import raise_cutoff
+from trio_dynomite.data.stamp import horizon_at, milliseconds
+from trio_dynomite.storage.tombstones import raise_horizon
 
 KEY = b"k"
 
@@ -29,7 +29,7 @@ def collect(lone: Lone) -> None:
     """Collect the tombstones of all writes so far."""
     keyspace = lone.coordinator.keyspace
     lone.turn()
-    raise_cutoff(keyspace.store, keyspace.store.slot_of(KEY), cutoff_at(milliseconds(keyspace.clock.last)))
+    raise_horizon(keyspace.store, keyspace.store.slot_of(KEY), horizon_at(milliseconds(keyspace.clock.last)))
 
 
 def test_flushall_changes_the_watched_version_only_of_existing_keys(lone: Lone) -> None:
@@ -58,11 +58,11 @@ def test_collecting_an_earlier_tombstone_does_not_change_a_watched_key(lone: Lon
     lone.ask(b"SET", KEY, b"v")
     lone.ask(b"DEL", KEY)
     lone.turn()
-    cutoff = cutoff_at(milliseconds(keyspace.clock.last))
+    horizon = horizon_at(milliseconds(keyspace.clock.last))
     lone.turn()
     seen = version(keyspace, KEY)
 
-    raise_cutoff(keyspace.store, keyspace.store.slot_of(KEY), cutoff)
+    raise_horizon(keyspace.store, keyspace.store.slot_of(KEY), horizon)
 
     assert not sum(keyspace.store.dead)
     assert not has_changed(keyspace, KEY, seen)

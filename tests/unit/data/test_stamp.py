@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from trio_dynomite.data.stamp import NODE_MASK, HybridClock, cutoff_at, milliseconds, pack, unpack
+from trio_dynomite.data.stamp import NODE_MASK, HybridClock, horizon_at, milliseconds, pack, unpack
 
 
 def test_timestamp_holds_its_time_and_its_node() -> None:
@@ -82,7 +82,7 @@ def test_timestamps_ahead_of_the_wall_clock_advance_slightly_slower_than_it() ->
     clock = HybridClock(node=7)
     wall_ms, mono_ms = 1_000_000, 5_000
     clock.advance(wall_ms, mono_ms=mono_ms)
-    clock.observe(cutoff_at(wall_ms + 3_600_000))
+    clock.observe(horizon_at(wall_ms + 3_600_000))
     before = milliseconds(clock.next())
     for passed_ms in range(60_000):
         clock.advance(wall_ms + passed_ms, mono_ms=mono_ms + passed_ms)

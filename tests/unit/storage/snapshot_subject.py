@@ -5,7 +5,7 @@ from typing import Any
 from trio_dynomite.data.stamp import NODE_BITS
 from trio_dynomite.storage.memory import MemoryStore
 from trio_dynomite.storage.store import Store
-from trio_dynomite.storage.tombstones import raise_cutoff
+from trio_dynomite.storage.tombstones import raise_horizon
 from trio_dynomite.testing.storms.soundness import plain
 from trio_dynomite.topology.partitioner import make
 
@@ -25,5 +25,5 @@ def small() -> Store:
         )
     store.put(PARTITIONER.slot(b""), b"", 50 << NODE_BITS, b"of the empty key", 90_000)
     store.flush(100, 200, 60 << NODE_BITS)
-    raise_cutoff(store, PARTITIONER.slot(b"21"), 30 << NODE_BITS)
+    raise_horizon(store, PARTITIONER.slot(b"21"), 30 << NODE_BITS)
     return store

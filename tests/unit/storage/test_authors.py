@@ -3,7 +3,7 @@
 import pytest
 
 from trio_dynomite.data.record import written
-from trio_dynomite.data.stamp import cutoff_at, expiry_at
+from trio_dynomite.data.stamp import expiry_at, horizon_at
 from trio_dynomite.storage.authors import has_other_authors
 from trio_dynomite.storage.redis.cells import FOREIGN
 from trio_dynomite.testing.sim_cluster import SimCluster
@@ -26,7 +26,7 @@ def test_records_on_a_storage_server_show_whether_there_were_other_nodes(nodes, 
     assert has_other_authors(coordinator.store, coordinator.node.id) == (nodes != "a1")
 
 
-@pytest.mark.parametrize("stamp", [FOREIGN, expiry_at(1000), cutoff_at(1000)])
+@pytest.mark.parametrize("stamp", [FOREIGN, expiry_at(1000), horizon_at(1000)])
 def test_a_timestamp_that_no_node_has_given_is_no_sign_of_another_node(stamp):
     coordinator = SimCluster.started("a1")._node("a1").coordinator
     coordinator.store.set(0, b"k", written(stamp, b"v"))

@@ -51,9 +51,9 @@ def test_a_flush_frees_old_records_later_and_keeps_newer_ones(ks: StoreKeyspace)
         pass
     for key in KEYS:
         ks.hash_at(key).put([(b"old", b"v")], 5000)
-    floor = ks.clock.next()
+    flush_stamp = ks.clock.next()
     ks.hash_at(KEYS[0]).put([(b"new", b"v")])
-    ks.store.flush(0, 0, floor)
+    ks.store.flush(0, 0, flush_stamp)
     assert (list(ks.store.keys(0)), list(ks.hash_at(KEYS[0]).items())) == (KEYS[:1], [(b"new", b"v")])
     assert ks.store.expiry_index.all_keys() <= {KEYS[0]}
     assert [free_flushed(), free_flushed()] == [True, False]

@@ -13,7 +13,7 @@ from trio_dynomite.storage import store as stores
 from trio_dynomite.storage import verify
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.rocksdb.store import RocksStore
-from trio_dynomite.storage.tombstones import raise_cutoff, slots_with_garbage, worth_reading
+from trio_dynomite.storage.tombstones import raise_horizon, slots_with_garbage, worth_reading
 from trio_dynomite.storage.verify import Verifier
 
 
@@ -101,11 +101,11 @@ def test_tombstone_collection_visits_slots_with_few_tombstones_in_rotation() -> 
     for number in range(4, 100, 5):
         store.put(4, b"%d" % number, TICK + 1, None, 0)
     rounds = []
-    for cutoff in range(2 * TICK, 5 * TICK, TICK):
+    for horizon in range(2 * TICK, 5 * TICK, TICK):
         rounds.append(worth_reading(store, slots_with_garbage(store), 150))
         for slot in rounds[-1]:
-            raise_cutoff(store, slot, cutoff)
-        store.put(0, b"0", cutoff + 1, None, 0)
+            raise_horizon(store, slot, horizon)
+        store.put(0, b"0", horizon + 1, None, 0)
     assert rounds == [{0, 1, 4}, {2, 3}, {0}]
 
 
@@ -113,7 +113,7 @@ READERS: dict[str, Callable[[RocksStore], object]] = {
     "digests": lambda store: list(store.digests(0)),
     "names": lambda store: [store.kind_at(0, name, 0) for name in store.names_in(0, 0)],
     "verifier": lambda store: Verifier(store).step(0.0),
-    "tombstones": lambda store: raise_cutoff(store, 0, 2 * TICK),
+    "tombstones": lambda store: raise_horizon(store, 0, 2 * TICK),
 }
 
 

@@ -24,7 +24,7 @@ from trio_dynomite.storage.rocksdb.containers import BODIES, bodies_of
 from trio_dynomite.storage.rocksdb.opening import Tuning
 from trio_dynomite.storage.rocksdb.packing import NativePacking, Packing
 from trio_dynomite.storage.rocksdb.store import RocksStore, open_store
-from trio_dynomite.storage.tombstones import drop_until, raise_cutoff
+from trio_dynomite.storage.tombstones import drop_until, raise_horizon
 from trio_dynomite.storage.undo import Undo
 from trio_dynomite.testing.storms.soundness import plain
 from trio_dynomite.topology.partitioner import redis_slot
@@ -177,7 +177,7 @@ def test_rollback_restores_the_packed_form_of_a_collection_that_grew(path: str, 
 
 
 @pytest.mark.parametrize("count", [10, 200])
-@pytest.mark.parametrize("clean", [raise_cutoff, drop_until])
+@pytest.mark.parametrize("clean", [raise_horizon, drop_until])
 def test_a_scan_that_changes_a_collection_on_disk_keeps_its_other_elements(
     path: str, count: int, clean: Any
 ) -> None:
@@ -185,11 +185,11 @@ def test_a_scan_that_changes_a_collection_on_disk_keeps_its_other_elements(
     ks = keyspace(store)
     add(ks, "set", range(count, count + 2))
     ks.set_at(b"k").remove([b"%03d" % count])
-    cutoff = ks.clock.next()
+    horizon = ks.clock.next()
     add(ks, "set", range(count))
     ks.set_at(b"k").remove([b"%03d" % (count + 1)])
     store = reopened(store, path)
-    clean(store, redis_slot(b"k"), cutoff)
+    clean(store, redis_slot(b"k"), horizon)
     store = reopened(store, path)
     assert elements_in(store) == [*range(count)]
     assert not faults(store)

@@ -15,7 +15,7 @@ from trio_dynomite.storage.expiry import expire
 from trio_dynomite.storage.rocksdb.opening import Tuning
 from trio_dynomite.storage.rocksdb.reading import Reading
 from trio_dynomite.storage.rocksdb.store import RocksStore
-from trio_dynomite.storage.tombstones import raise_cutoff
+from trio_dynomite.storage.tombstones import raise_horizon
 from trio_dynomite.storage.verify import Verifier
 from trio_dynomite.topology.partitioner import redis_slot
 
@@ -64,7 +64,7 @@ def test_background_work_reports_damage_and_goes_on(store: RocksStore) -> None:
     expire(store, NOW + 1, len(KEYS))
     assert store.key_count(SLOT, SLOT) == len(errors) - 1 < 20
     errors.clear()
-    assert raise_cutoff(store, SLOT, 1) == (0, [])
+    assert raise_horizon(store, SLOT, 1) == (0, [])
     assert len(errors) == 1
 
 

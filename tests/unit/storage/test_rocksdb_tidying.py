@@ -10,7 +10,7 @@ from tests.rocks import keyspace, opened
 from trio_dynomite.data.stamp import NODE_BITS
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.rocksdb.tidying import Tidying
-from trio_dynomite.storage.tombstones import raise_cutoff
+from trio_dynomite.storage.tombstones import raise_horizon
 
 KEYS = 5000
 VALUE_BYTES = 1000
@@ -45,7 +45,7 @@ def delete_and_collect(ks: StoreKeyspace) -> None:
     ks.delete(b"k")
     slot = ks.store.slot_of(b"k")
     ks.store.commit()
-    raise_cutoff(ks.store, slot, ks.clock.last | (1 << NODE_BITS) - 1)
+    raise_horizon(ks.store, slot, ks.clock.last | (1 << NODE_BITS) - 1)
 
 
 @pytest.mark.slow

@@ -18,7 +18,7 @@ from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.memory import MemoryStore, memory_store
 from trio_dynomite.storage.snapshot import MARK, _frame, load, pieces
 from trio_dynomite.storage.store import Store
-from trio_dynomite.storage.tombstones import raise_cutoff
+from trio_dynomite.storage.tombstones import raise_horizon
 from trio_dynomite.testing.storms.soundness import unsound
 from trio_dynomite.testing.storms.storm import FlushedStorm
 
@@ -49,14 +49,14 @@ def test_snapshot_restores_every_type_after_random_writes() -> None:
         facts = load(io.BytesIO(saved(store)).read, again, PARTITIONER.fingerprint)
         assert facts["node"] == "n1"
         assert known(again) == known(store)
-        assert (again.floors, again.cutoffs) == (store.floors, store.cutoffs)
+        assert (again.flush_stamps, again.horizons) == (store.flush_stamps, store.horizons)
         assert [*again.absent_at] == [*store.absent_at]
         assert again.slot_digests([*range(16384)]) == store.slot_digests([*range(16384)])
         assert [*again.dead] == [*store.dead]
         assert not list(unsound(again))
         kinds |= {record[1] for slot in store.records for record in slot.values() if type(record[1]) is str}
     assert kinds == {"hash", "set", "zset", "list", "stream"}
-    assert any(store.floors)
+    assert any(store.flush_stamps)
 
 
 def test_snapshot_is_consistent_although_random_writes_continue() -> None:
@@ -80,10 +80,10 @@ def test_loaded_snapshot_restores_the_newest_timestamp() -> None:
     assert loaded(saved(small()))[0].newest == 60 << NODE_BITS
 
 
-def test_tombstone_cutoff_survives_a_snapshot() -> None:
+def test_gc_horizon_survives_a_snapshot() -> None:
     slot = PARTITIONER.slot(b"21")
     store = loaded(saved(small()))[0]
-    assert (store.cutoffs[slot], store.absent_at[slot]) == (30 << NODE_BITS, 30 << NODE_BITS)
+    assert (store.horizons[slot], store.absent_at[slot]) == (30 << NODE_BITS, 30 << NODE_BITS)
     assert b"21" not in store.records[slot]
 
 
@@ -112,7 +112,7 @@ def test_fields_of_later_versions_are_skipped() -> None:
     numbers = {"floor": (9 << NODE_BITS).to_bytes(12), "tide": b"\1" * 12}
     data = MARK + _frame({"format": 1, "later": [1], **FACTS}) + _frame([7, numbers, []])
     store, facts = loaded(data + _frame({"records": 0}))
-    assert store.floors[7] == 9 << NODE_BITS
+    assert store.flush_stamps[7] == 9 << NODE_BITS
     assert facts["later"] == [1]
 
 
@@ -141,14 +141,14 @@ def test_a_snapshot_includes_flushes_and_functions_from_while_it_is_written() ->
             store.put(5, b"new", 9000 << NODE_BITS, b"v", 0)
             store.put(5, b"4100", 9001 << NODE_BITS, None, 0)
             store.forget(5, b"4200")
-            raise_cutoff(store, 5, 9002 << NODE_BITS)
+            raise_horizon(store, 5, 9002 << NODE_BITS)
             store.metadata.keep_libraries(b"loaded")
 
     made, again = saved_while(store, change)
     assert max(map(len, made)) < 300_000
     assert again.metadata.libraries == b"loaded"
     assert known(again) == known(store)
-    assert (again.floors, again.cutoffs) == (store.floors, store.cutoffs)
+    assert (again.flush_stamps, again.horizons) == (store.flush_stamps, store.horizons)
     assert not list(unsound(again))
 
 

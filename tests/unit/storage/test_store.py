@@ -89,7 +89,7 @@ def test_late_write_older_than_a_flush_stays_deleted(store: Store, late: list[An
 def test_an_older_flush_changes_nothing(store: Store) -> None:
     told(store, flush(5), put(6, b"v"), flush(4))
 
-    assert store.floors[3] == stamp(5)
+    assert store.flush_stamps[3] == stamp(5)
     assert store.get(3, b"k")[1] == b"v"
 
 

@@ -99,7 +99,9 @@ class StoreMachine(RuleBasedStateMachine):
             assert (store.sums[slot] - sum(weighed)) & SUM_MASK == 0
             assert store.dead[slot] == len(records) - len(live)
             assert store.key_count(slot, slot) == len(live)
-            assert not any(max(record[0], record[2]) < store.floors[slot] for record in records.values())
+            assert not any(
+                max(record[0], record[2]) < store.flush_stamps[slot] for record in records.values()
+            )
 
     @invariant()
     def everything_that_expires_is_in_the_schedule(self) -> None:

@@ -11,13 +11,13 @@ from hypothesis import strategies as st
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.data.effect import record_effect
 from trio_dynomite.data.record import COUNTS, EXPIRES, VALUE, Record
-from trio_dynomite.data.stamp import HybridClock, cutoff_at, milliseconds
+from trio_dynomite.data.stamp import HybridClock, horizon_at, milliseconds
 from trio_dynomite.errors import CommandError
 from trio_dynomite.storage.expiry import expire_key
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.memory import MemoryStore, memory_store
 from trio_dynomite.storage.sizes import size_of, weight, weight_without_core
-from trio_dynomite.storage.tombstones import has_garbage, purge, raise_cutoff
+from trio_dynomite.storage.tombstones import has_garbage, purge, raise_horizon
 from trio_dynomite.storage.undo import Undo
 from trio_dynomite.storage.usage import NEW, Usage
 from trio_dynomite.testing.storms.soundness import unsound
@@ -112,10 +112,10 @@ def tell(ks: StoreKeyspace, other: StoreKeyspace) -> None:
         other.store.merge(SLOT_OF(key), key, ks.store.get(SLOT_OF(key), key))
 
 
-def collect(ks: StoreKeyspace, cutoff_ms: int) -> None:
+def collect(ks: StoreKeyspace, horizon_ms: int) -> None:
     slots = [ks.store.slot_of(key.encode()) for key in KEYS]
-    for slot in ks.store.collect_plain(slots, cutoff_at(cutoff_ms))[1]:
-        raise_cutoff(ks.store, slot, cutoff_at(cutoff_ms))
+    for slot in ks.store.collect_plain(slots, horizon_at(horizon_ms))[1]:
+        raise_horizon(ks.store, slot, horizon_at(horizon_ms))
 
 
 def step(nodes: tuple[StoreKeyspace, StoreKeyspace], what: str, at: int, request: str, number: int) -> None:
@@ -314,9 +314,9 @@ def test_young_tombstones_of_a_large_set_are_left_for_a_later_round() -> None:
     ks, slot = keyspace(has_core=True), SLOT_OF(b"a")
     run(ks, "SADD a " + " ".join(map(str, range(1100))))
     run(ks, "SREM a 7")
-    for cutoff_ms, gone in (START_MS - 1, 0), (START_MS + 1, 1):
+    for horizon_ms, gone in (START_MS - 1, 0), (START_MS + 1, 1):
         assert has_garbage(ks.store, slot)
-        (page,) = raise_cutoff(ks.store, slot, cutoff_at(cutoff_ms))[1]
+        (page,) = raise_horizon(ks.store, slot, horizon_at(horizon_ms))[1]
         assert purge(ks.store, page, 2000) == (gone, None)
     assert not has_garbage(ks.store, slot)
 

@@ -63,20 +63,20 @@ class _Backup:
         """Like `has`, for a part of a slot."""
         return self.slots is None or holds(self.ring, self.identity["holdings"].get("owner", ""), position)
 
-    def may_predate(self, cutoff: int) -> bool:
-        """Whether it may have counters that were deleted before `cutoff`. Only its name tells its time."""
-        return (time_in(self.path.name) or 0) <= milliseconds(cutoff)
+    def may_predate(self, horizon: int) -> bool:
+        """Whether it may have counters that were deleted before `horizon`. Only its name tells its time."""
+        return (time_in(self.path.name) or 0) <= milliseconds(horizon)
 
-    def cutoff(self, slot: int) -> int:
-        """Its cutoff, or 0 if that may be of a part of the slot, and nothing says of which one.
+    def horizon(self, slot: int) -> int:
+        """Its GC horizon, or 0 if that may be of a part of the slot, and nothing says of which one.
 
         Without a ring, only records on both sides show that the node's range does not end in the slot."""
         if self.is_apart:  # decided without the others, whose keys it may never have had
             return 0
         if self.slots is not None or self.fingerprint.startswith("slots/"):
-            return self.store.cutoffs[slot]
+            return self.store.horizons[slot]
         is_inside = all([len(self.store.records[(slot + step) % SLOTS]) for step in (-1, 1)])
-        return self.store.cutoffs[slot] if is_inside else 0
+        return self.store.horizons[slot] if is_inside else 0
 
 
 def backups_at(path: Path, depth: int = _DEPTH) -> list[Path]:
@@ -192,7 +192,7 @@ def _committed(backups: list[_Backup]) -> dict[int, list[Effect]]:
 
 def _merge(backups: list[_Backup], slot: int, store: Store) -> None:
     """Merge a slot, part by part if a token divides it (`topology/divided.py`)."""
-    store.flush(slot, slot, max([one.store.floors[slot] for one in backups]))
+    store.flush(slot, slot, max([one.store.flush_stamps[slot] for one in backups]))
     rings = [one.ring for one in backups if one.ring is not None]
     if len(ends := sorted(part_ends(rings, slot))) < 2:
         _merge_keys(backups, slot, store, lambda one: one.has(slot), lambda name: True)
@@ -215,17 +215,17 @@ def _merge_keys(
     has_them: Callable[[_Backup], bool],
     is_wanted: Callable[[bytes], bool],
 ) -> None:
-    """The highest cutoff comes first, because it shows which older records were deleted."""
-    sources = sorted(backups, key=lambda one: (has_them(one), one.cutoff(slot)), reverse=True)
-    store.set_cutoff(slot, sources[0].cutoff(slot))
+    """The highest horizon comes first, because it shows which older records were deleted."""
+    sources = sorted(backups, key=lambda one: (has_them(one), one.horizon(slot)), reverse=True)
+    store.set_horizon(slot, sources[0].horizon(slot))
     for source in [one for one in sources if len(one.store.records[slot])]:
-        # A former owner has missed the deletions, whatever its cutoff says.
-        cutoff = source.store.cutoffs[slot] if has_them(source) == has_them(sources[0]) else 0
-        if cutoff < store.cutoffs[slot] and source.may_predate(store.cutoffs[slot]):
-            cutoff = OUTDATED
+        # A former owner has missed the deletions, whatever its GC horizon says.
+        horizon = source.store.horizons[slot] if has_them(source) == has_them(sources[0]) else 0
+        if horizon < store.horizons[slot] and source.may_predate(store.horizons[slot]):
+            horizon = OUTDATED
         try:
             for name, record in source.store.walk(slot):
                 if not is_hidden(name) and is_wanted(name):
-                    store.merge(slot, name, unpack_record(pack_record(record)), cutoff)
+                    store.merge(slot, name, unpack_record(pack_record(record)), horizon)
         except Exception as why:  # as above
             raise MigrationError(f"a backup is damaged in slot {slot}: {why}") from why

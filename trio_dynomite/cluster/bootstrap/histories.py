@@ -81,7 +81,7 @@ class Histories:
         data_ring = self.sources.data_ring
         is_older = history.since_ms < data_ring.began_ms and not self.runs.has_met(peer)
         if is_older:
-            self.losses.horizon.note_unmet(
+            self.losses.horizons.note_unmet(
                 [one for one in self.roster.peers.values() if not self.runs.has_met(one)]
             )
         # The side with fewer keys gives way, since its clients miss these until the other has them.

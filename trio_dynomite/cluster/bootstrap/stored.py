@@ -15,7 +15,7 @@ from trio_dynomite.cluster import legacy
 from trio_dynomite.cluster.identity import Identity
 from trio_dynomite.cluster.map.members import Members
 from trio_dynomite.cluster.recovery.data_ring import DataRing
-from trio_dynomite.cluster.recovery.horizon import Horizon
+from trio_dynomite.cluster.recovery.horizon import Horizons
 from trio_dynomite.cluster.recovery.losses import Losses
 from trio_dynomite.cluster.recovery.runs import Runs
 from trio_dynomite.cluster.recovery.sources import Sources
@@ -35,7 +35,7 @@ class StoredState:
     data_ring: DataRing
     sources: Sources
     runs: Runs
-    horizon: Horizon
+    horizons: Horizons
     losses: Losses
     partitions: Partitions
     is_read: bool = False
@@ -52,7 +52,7 @@ class StoredState:
         newest_ms = milliseconds(store.newest)
         self.losses.setbacks.begin(kept.get("setbacks", {}) if is_own else {}, newest_ms, now_ms)
         self.losses.lost_ranges.begin(kept, (kept.get("found_ms") or newest_ms) if store.is_restored else 0)
-        self.horizon.recall(kept.get("unknown_until", {}).items())
+        self.horizons.recall(kept.get("unknown_until", {}).items())
         members.discovery.seeds.recall(() if is_copy else kept.get("seeds", ()))
         members.stored.begin(had_no_seeds="awaited" in kept)
         self._begin_run({} if is_copy else kept, is_own=is_own)
@@ -121,7 +121,7 @@ class StoredState:
         ranges = (
             {"is_behind": roster.own.data.is_recovering} | self.data_ring.stored() | self.sources.stored()
         )
-        stored: dict[str, Any] = {"holdings": ranges, "unknown_until": dict(self.horizon.latecomers())}
+        stored: dict[str, Any] = {"holdings": ranges, "unknown_until": dict(self.horizons.latecomers())}
         if not members.table.has_seeds:
             stored["awaited"] = sorted(peers.keys() - members.table.listed.keys())
         elif seeds := members.discovery.seeds.stored():

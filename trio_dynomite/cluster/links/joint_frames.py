@@ -65,7 +65,7 @@ class JointFrames:
                 if isinstance(body := unpack_record(payload)[COUNTS], Cells):
                     self._stamps.update([cell[STAMP] for _, cell in body.cells.items()])
             elif kind != FLUSH and key not in has_gap:
-                base = missing_base(store.get(slot, key), kind, stamp, payload, store.cutoffs[slot])
+                base = missing_base(store.get(slot, key), kind, stamp, payload, store.horizons[slot])
                 if base is not None and base not in self._stamps:
                     has_gap[key] = True
             self._stamps.add(stamp)

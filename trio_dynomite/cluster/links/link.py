@@ -297,12 +297,12 @@ class Link:
         *,
         is_mixed: bool = False,
         is_part: bool = False,
-        wants_cutoffs: bool = False,
+        wants_horizons: bool = False,
     ) -> None:
         """Ask for the peer's records in the slots whose digests differ."""
         number = self._page_id = self._ask(Asked(answer))
         self.outbox.write(
-            SyncSlots(number, slots, digests, is_mixed, known, is_part, wants_cutoffs).encoded()
+            SyncSlots(number, slots, digests, is_mixed, known, is_part, wants_horizons).encoded()
         )
 
     def ping(self) -> None:

@@ -14,7 +14,7 @@ from attrs import define
 from trio_dynomite.cluster.links.clocks import FAR_S, JURY, PROMPT_S, WITNESSES, Clocks
 from trio_dynomite.cluster.liveness.leases import Leases
 from trio_dynomite.cluster.liveness.peer import Peer
-from trio_dynomite.data.stamp import cutoff_at, milliseconds
+from trio_dynomite.data.stamp import horizon_at, milliseconds
 from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.messages import Report
 
@@ -94,7 +94,7 @@ class Timekeeper:
     def follow_stamps(self, stamp_ms: int) -> None:
         """Keep up with the timestamps of a neighbour, which this node may have to replace as primary."""
         if stamp_ms - self.roster.turn.now_ms <= self.roster.settings.clock_drift_max_ms:
-            self.roster.keyspace.clock.observe(cutoff_at(stamp_ms))
+            self.roster.keyspace.clock.observe(horizon_at(stamp_ms))
 
     def call_witnesses(self) -> None:
         """Keep enough links to tell whose clock is wrong."""

@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Any
 from attrs import define
 
 from trio_dynomite.cluster.liveness.peer import Peer
-from trio_dynomite.cluster.recovery.horizon import Horizon
+from trio_dynomite.cluster.recovery.horizon import Horizons
 from trio_dynomite.cluster.roster import Roster
 from trio_dynomite.membership.member import Member, Status, decode_member, encode_member
 from trio_dynomite.membership.ring import is_on_ring
@@ -51,7 +51,7 @@ class Exchanges:
     table: MemberTable
     founding: Founding
     stored: StoredMembers
-    horizon: Horizon
+    horizons: Horizons
     data_ring: DataRing
     _exchanged_s: float = 0.0
     _refuted_s: float = -inf
@@ -169,7 +169,7 @@ class Exchanges:
             table.update_ring()
             if newcomers:
                 was_alone = table.known.keys() <= {table.own.name, *newcomers}
-                self.horizon.note_newcomers(
+                self.horizons.note_newcomers(
                     newcomers, was_alone=was_alone, may_have_known=table.old.lacks_members
                 )
         if news:  # as they are now, or two nodes would keep sending each other a dropped guess

@@ -14,7 +14,7 @@ from attrs import define, evolve
 from trio_dynomite.cluster.identity import Identity
 from trio_dynomite.cluster.legacy import OldData, is_of_old_release
 from trio_dynomite.cluster.map.last_ring import LastRing
-from trio_dynomite.cluster.recovery.horizon import Horizon
+from trio_dynomite.cluster.recovery.horizon import Horizons
 from trio_dynomite.cluster.roster import Roster
 from trio_dynomite.membership.member import Member, Status
 from trio_dynomite.membership.ring import is_on_ring, why_not_beside
@@ -35,7 +35,7 @@ class StoredMembers:
     roster: Roster
     table: MemberTable
     founding: Founding
-    horizon: Horizon
+    horizons: Horizons
     identity: Identity
     data_ring: DataRing
     runs: Runs
@@ -85,7 +85,7 @@ class StoredMembers:
     def _recall(self, owner: str, stored: list[Member], cluster_map: bytes) -> None:
         table = self.table
         table.known_map.recall(cluster_map, is_own=owner == table.own.name)
-        self.horizon.note_listed(table.known.keys() - {table.own.name, *[member.name for member in stored]})
+        self.horizons.note_listed(table.known.keys() - {table.own.name, *[member.name for member in stored]})
         for member in stored:
             is_renamed = member.name == owner and why_not_beside(member, [table.own], table.ring_size)
             if member.name != table.own.name and not is_renamed and is_on_ring(member, table.ring_size):

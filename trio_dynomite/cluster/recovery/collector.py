@@ -1,4 +1,4 @@
-"""The collector raises cutoffs, and removes the tombstones below them in steps. `horizon.py` says which."""
+"""The collector raises horizons, and removes the tombstones below them in steps. `horizon.py` says which."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from trio_dynomite.storage.tombstones import (
     Sweep,
     has_garbage,
     purge,
-    raise_cutoff,
+    raise_horizon,
     sweep,
 )
 from trio_dynomite.turn import Turn
@@ -38,11 +38,11 @@ class Collector:
     """Number of records and elements that were removed."""
     is_hurried: bool = False
     """Whether memory is limited, so that the removal goes on in every turn, not only in ticks."""
-    on_emptied: Callable[[bytes, int], None] = lambda key, cutoff: None
+    on_emptied: Callable[[bytes, int], None] = lambda key, horizon: None
     """Called with each `Emptied` collection. Its primary ends the expiry time, for the next round."""
     _goes_on: bool = False
     _slots: deque[tuple[int, int]] = field(factory=deque)
-    """Slots whose cutoffs will be raised, and the new cutoffs."""
+    """Slots whose GC horizons will be raised, and the new GC horizons."""
     _opening: list[tuple[int, int]] = field(factory=list)
     """Those of them that are being processed."""
     _pages: deque[Page] = field(factory=deque)
@@ -56,23 +56,23 @@ class Collector:
         finished."""
         return bool(self._slots or self._opening or self._pages or self._sweeps)
 
-    def add(self, slots: Iterable[int], cutoff: int) -> None:
+    def add(self, slots: Iterable[int], horizon: int) -> None:
         """Collect these slots, beginning with the next tick."""
-        self._slots.extend([(slot, cutoff) for slot in slots])
+        self._slots.extend([(slot, horizon) for slot in slots])
         self._hurry()
 
-    def collect_one(self, slot: int, cutoff: int) -> None:
+    def collect_one(self, slot: int, horizon: int) -> None:
         """Collect an open slot, before a peer's records of it are merged."""
-        gone, left = raise_cutoff(self.store, slot, cutoff)
+        gone, left = raise_horizon(self.store, slot, horizon)
         self._note(gone, [one for one in left if not isinstance(one, Emptied)])  # elements may follow
         self._hurry()
 
-    def collect(self, slots: list[int], cutoff: int) -> None:
-        """Apply the cutoff of a round to open slots. The clock has heard it."""
-        gone, rest = self.store.collect_plain(slots, cutoff)
+    def collect(self, slots: list[int], horizon: int) -> None:
+        """Apply the GC horizon of a round to open slots. The clock has heard it."""
+        gone, rest = self.store.collect_plain(slots, horizon)
         self.collected += gone
         for slot in rest:
-            self._note(*raise_cutoff(self.store, slot, cutoff))
+            self._note(*raise_horizon(self.store, slot, horizon))
         self._hurry()
 
     def _note(self, gone: int, left: list[Left]) -> None:
@@ -81,7 +81,7 @@ class Collector:
         self._sweeps.extend([one for one in left if isinstance(one, Sweep)])
         for one in left:
             if isinstance(one, Emptied):
-                self.on_emptied(one.key, one.cutoff)
+                self.on_emptied(one.key, one.horizon)
 
     def _hurry(self) -> None:
         is_sweeping = self._sweeps and self.store.capabilities.is_in_memory  # comparisons wait
@@ -104,7 +104,7 @@ class Collector:
             store = self.store
             if store.capabilities.is_in_memory or store.when_collectable(
                 [slot for slot, _ in self._opening if has_garbage(store, slot)],
-                max([cutoff for _, cutoff in self._opening]),
+                max([horizon for _, horizon in self._opening]),
                 self._collect_opened,
             ):
                 self._collect_opened()
@@ -125,12 +125,12 @@ class Collector:
         most = self.store.slots_to_collect(len(self._slots))
         records_max = _READ_A_TURN if self.store.capabilities.is_on_disk else RECORDS_A_TURN
         while self._slots and looked < records_max and len(found) < most:
-            slot, cutoff = self._slots.popleft()
+            slot, horizon = self._slots.popleft()
             looked += len(records[slot]) + 1
-            found.append((slot, cutoff))
+            found.append((slot, horizon))
         return found
 
     def _collect_opened(self) -> None:
         opened, self._opening = self._opening, []
-        for cutoff, group in groupby(opened, itemgetter(1)):
-            self.collect([slot for slot, _ in group], cutoff)
+        for horizon, group in groupby(opened, itemgetter(1)):
+            self.collect([slot for slot, _ in group], horizon)

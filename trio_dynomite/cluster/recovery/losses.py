@@ -1,6 +1,6 @@
 """Losses: notice a replica that brings back writes which all others had lost.
 
-The cutoffs since the loss would pass these writes off as deleted, so that replica becomes a latecomer
+The GC horizons since the loss would pass these writes off as deleted, so that replica becomes a latecomer
 (`horizon.py`). All replicas may have lost a whole range (`lost_ranges.py`), or only their last writes
 (`setbacks.py`).
 """
@@ -13,7 +13,7 @@ from attrs import define, field
 
 from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.cluster.recovery.data_ring import Missing
-from trio_dynomite.cluster.recovery.horizon import Horizon
+from trio_dynomite.cluster.recovery.horizon import Horizons
 from trio_dynomite.cluster.recovery.lost_ranges import LostRanges, missed_loss_ms
 from trio_dynomite.cluster.recovery.setbacks import Setbacks
 from trio_dynomite.cluster.recovery.sources import Sources
@@ -26,7 +26,7 @@ class Losses:
     """The losses that one node knows of."""
 
     roster: Roster
-    horizon: Horizon
+    horizons: Horizons
     keep: Callable[[], None]
     """Stores them."""
     lost_ranges: LostRanges = field(factory=LostRanges)
@@ -65,7 +65,7 @@ class Losses:
 
     def begin_serving(self, sources: Sources, missing: list[Missing]) -> None:
         """Note the end of an initial sync, before which these ranges were missing."""
-        self.lost_ranges.begin_serving(sources, self.horizon.runs, missing, self.roster.turn.now_ms)
+        self.lost_ranges.begin_serving(sources, self.horizons.runs, missing, self.roster.turn.now_ms)
         self.setbacks.synced_ms = self.roster.turn.now_ms
         self.setbacks.settle(self._replicas)
 
@@ -80,10 +80,10 @@ class Losses:
             self.keep()
 
     def _note_lost_ranges(self, peer: Peer, history: History) -> None:
-        """Make a replica with data from before a loss a latecomer, before any cutoff reaches it."""
+        """Make a replica with data from before a loss a latecomer, before any GC horizon reaches it."""
         roster, own = self.roster, self.lost_ranges
         if own.known and own.note_return(peer.name, history, roster.replica.slots_shared_with(peer)):
-            self.horizon.note_late([peer.name])
+            self.horizons.note_late([peer.name])
 
     def _learn_lost_ranges(self, peer: Peer, history: History, *, may_be_late: bool) -> None:
         """Add a peer's losses. Others then no longer see that this node's data is from before them."""
@@ -92,7 +92,7 @@ class Losses:
             return
         slots = roster.replica.slots_shared_with(peer)
         if may_be_late and missed_loss_ms(own.found_ms, own.known, theirs, slots):
-            self.horizon.note_late([roster.node.name])
+            self.horizons.note_late([roster.node.name])
         shared = [loss for loss in theirs if any(loss[0] <= slot <= loss[1] for slot in slots)]
         own.hear(shared, has_served=roster.has_served)
         self.keep()
@@ -103,7 +103,7 @@ class Losses:
         before = own.of_peers(names)
         returned = [peer.name] if own.note_return(peer.name, history) else []
         for name in returned + own.inherit(history.setbacks_of_peers):
-            self.horizon.note_late([name])
+            self.horizons.note_late([name])
             if name in roster.peers and not roster.replica.slots_shared_with(roster.peers[name]):
                 own.returns.note_read(name)  # no sync will follow
         if history.runs_ms:

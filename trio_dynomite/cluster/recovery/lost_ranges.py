@@ -1,7 +1,7 @@
 """Ranges that were served empty, because all their replicas had lost their data.
 
-A volume or a backup may bring the keys back later. The cutoffs since then would pass them off as deleted. So
-the replicas note the time of the loss, and one that starts with data from before it is a latecomer.
+A volume or a backup may bring the keys back later. The GC horizons since then would pass them off as deleted.
+So the replicas note the time of the loss, and one that starts with data from before it is a latecomer.
 """
 
 from collections.abc import Collection, Iterable, Mapping

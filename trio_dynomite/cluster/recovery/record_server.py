@@ -11,7 +11,7 @@ from trio_dynomite.cluster.links.acceptor import Acceptor
 from trio_dynomite.cluster.links.frame_queue import keys_of
 from trio_dynomite.cluster.links.link import LENT, UNREADABLE
 from trio_dynomite.cluster.recovery.data_ring import DataRing
-from trio_dynomite.cluster.recovery.horizon import Horizon
+from trio_dynomite.cluster.recovery.horizon import Horizons
 from trio_dynomite.cluster.recovery.parts import Parts
 from trio_dynomite.cluster.recovery.sync_pages import SyncPage, parts_asked, shorten
 from trio_dynomite.cluster.replication.delivery import Delivery
@@ -26,7 +26,7 @@ class RecordServer:
 
     roster: Roster
     data_ring: DataRing
-    horizon: Horizon
+    horizons: Horizons
     delivery: Delivery
     acceptor: Acceptor
     _parts: Parts | None = None
@@ -74,8 +74,8 @@ class RecordServer:
 
         def send() -> None:
             page = making.answer()
-            if asked.wants_cutoffs:
-                page.equal_cutoffs = making.equal_cutoffs(page.compared, self.roster.own.data.stale)
+            if asked.wants_horizons:
+                page.equal_horizons = making.equal_horizons(page.compared, self.roster.own.data.stale)
             self._send_slots(asked, page)
 
         making.slots(is_far=self.roster.is_far(peer)).open(lambda _: self._read_late(send))
@@ -86,7 +86,7 @@ class RecordServer:
         if asked.slots and not page.compared:  # other slots differ by now
             self.on_sync(asked)
         else:
-            page.latecomers = tuple(self.horizon.latecomers())
+            page.latecomers = tuple(self.horizons.latecomers())
             page.held, page.is_no_source = self.data_ring.held, self.data_ring.ring is None
             self.acceptor.peer.synced_view = self.roster.own.view_number
             self.roster.coordinator.unsettled.hold_page(

@@ -63,7 +63,7 @@ class SecondHand:
         return first_hand(effects, ring, partial(self._is_copy, ring))
 
     def covered(self, slot: int, keys: Iterable[bytes] | None) -> Iterable[bytes] | None:
-        """Return the keys to which the peer's cutoff applies. None stands for all of the slot."""
+        """Return the keys to which the peer's horizon applies. None stands for all of the slot."""
         if (ring := self._ring) is None or not is_divided(ring, slot):
             return keys
         known = self.replica.store.records[slot] if keys is None else keys
@@ -86,18 +86,19 @@ class SecondHand:
     def lacking(self) -> set[int]:
         """The slots of which the peer holds only other parts, while this node may lack keys of its own.
 
-        With the peer's cutoff, it would take them for deleted if their replicas have a lower one."""
+        With the peer's horizon, it would take them for deleted if their replicas have a lower one."""
         may_lack_keys = not self.own.has_all_data or self.own.data.is_recovering
         return self.beside if may_lack_keys else set()
 
     def gains_part(self, slot: int) -> bool:
         """Whether this node takes over another part of a slot, of which the peer was an up-to-date replica.
 
-        An older version has decided this node's cutoff without that part, so it shows no deletions there."""
+        An older version has decided this node's GC horizon without that part, so it shows no deletions
+        there."""
         before, now, me = self.data_ring.ring, self.own.ring, self.data_ring.me
         if before is None or not is_divided(before, slot):
             return False
-        if self.peer in self.runs.were_recovering or is_partial(self.replica.store.cutoffs[slot]):
+        if self.peer in self.runs.were_recovering or is_partial(self.replica.store.horizons[slot]):
             return False
         new = [end for end in part_ends([before, now], slot) if not holds(before, me, end)]
         return any([holds(now, me, end) and holds(before, self.peer, end) for end in new])

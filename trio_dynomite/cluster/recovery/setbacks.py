@@ -1,6 +1,6 @@
 """Setbacks: times from which neither a node nor any of its replicas has a write, after all have been down.
 
-If they have lost their latest writes, a complete copy may bring these back later. The cutoffs since then
+If they have lost their latest writes, a complete copy may bring these back later. The GC horizons since then
 would pass them off as deleted. So a node tells its replicas its setbacks, and is a latecomer if it returns
 with data that ends within one. Every full stop counts: if nothing was lost, no copy ends there.
 

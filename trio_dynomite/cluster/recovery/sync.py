@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 from attrs import define, field
 
 from trio_dynomite.cluster.links.link import LOST, Link
-from trio_dynomite.cluster.recovery.horizon import Horizon, PeerHorizon
+from trio_dynomite.cluster.recovery.horizon import Horizons, PeerHorizons
 from trio_dynomite.cluster.recovery.page_slots import PageSlots
 from trio_dynomite.cluster.recovery.parts import Parts, parts_for
 from trio_dynomite.cluster.recovery.second_hand import SecondHand
@@ -47,7 +47,7 @@ class Sync:
 
     roster: Roster
     sources: Sources
-    horizon: Horizon
+    horizons: Horizons
     peer: Peer
     link: Link
     slots: list[int]
@@ -75,11 +75,11 @@ class Sync:
     """The slots that the peer has held completely at every page."""
     _at: int = 0
     _own_view: int = 0
-    cutoffs: PeerHorizon = field(init=False)
+    peer_horizons: PeerHorizons = field(init=False)
     _is_peer_recovering: bool = False
     """At the last question."""
     _asked: dict[int, int] = field(factory=dict)
-    """The digests of the last question, if it wanted cutoffs."""
+    """The digests of the last question, if it wanted horizons."""
     _is_mixed: bool = False
     _named: list[NamedSlot] = field(factory=list)
     """Slots that differ, and whose keys are compared before the next slots."""
@@ -90,10 +90,10 @@ class Sync:
     _parts: Parts | None = None
     """Of the first named slot, while it is read in parts."""
     _part: int = 0
-    _part_cutoff: int = 0
-    """The peer's cutoff at the first part. It applies when all parts are here."""
+    _part_horizon: int = 0
+    """The peer's horizon at the first part. It applies when all parts are here."""
     _cleaned: int | None = None
-    """If that cutoff may remove live records: how many parts have lost theirs."""
+    """If that horizon may remove live records: how many parts have lost theirs."""
 
     @property
     def slots_left(self) -> int:
@@ -104,9 +104,11 @@ class Sync:
         roster, own, peer = self.roster, self.roster.own, self.peer
         served = own.ring if peer.is_serving and peer.has_all_data and peer.has_same_ring else None
         second_hand = SecondHand(
-            own, self.sources.data_ring, self.horizon.runs, roster.replica, peer.name, served
+            own, self.sources.data_ring, self.horizons.runs, roster.replica, peer.name, served
         )
-        self.cutoffs = PeerHorizon(roster, self.horizon, peer, second_hand, self.withheld, self.is_outdated)
+        self.peer_horizons = PeerHorizons(
+            roster, self.horizons, peer, second_hand, self.withheld, self.is_outdated
+        )
 
     def start(self) -> None:
         """Ask for the first page."""
@@ -125,7 +127,7 @@ class Sync:
         self._own_view = -1
 
     def _fail(self) -> None:
-        self.roster.store.early_cutoffs.pop(self, None)
+        self.roster.store.early_horizons.pop(self, None)
         self.on_done(False)
 
     def _next(self) -> None:
@@ -154,15 +156,15 @@ class Sync:
         self._ask(slots, tuple([known_keys(self.roster.store, one) for one in self._named[: len(slots)]]))
 
     def _ask(self, slots: list[int], known: tuple[KnownKeys, ...] = ()) -> None:
-        was_recovering = self.peer.name in self.horizon.runs.were_recovering
+        was_recovering = self.peer.name in self.horizons.runs.were_recovering
         self._is_peer_recovering = was_recovering and not self.peer.counts_for_quorums
         is_mixed = self.roster.replica.mixes_slots_with(self.peer)
         digests = self.roster.store.slot_digests(slots, is_mixed=is_mixed)
         is_part = self._parts is not None
-        wants = not known and self.cutoffs.is_wanted
+        wants = not known and self.peer_horizons.is_wanted
         self._asked, self._is_mixed = (dict(zip(slots, digests, strict=True)) if wants else {}), is_mixed
         self.link.sync(
-            slots, digests, self._answered, known, is_mixed=is_mixed, is_part=is_part, wants_cutoffs=wants
+            slots, digests, self._answered, known, is_mixed=is_mixed, is_part=is_part, wants_horizons=wants
         )
 
     def _answered(self, answer: Any) -> None:
@@ -174,7 +176,7 @@ class Sync:
             self._fail()
             return
         self.token, self.primaries, self.ring_digest = page.view_number, page.primaries, page.ring_digest
-        self.horizon.hear(page.latecomers)
+        self.horizons.hear(page.latecomers)
         if page.withheld:  # during a change of the ring, the peer names those of all its replica sets
             self.withheld.update(set(page.withheld).intersection(self.slots))
         self.sources.note_page(self.peer.name, has_ring=not page.is_no_source)
@@ -182,14 +184,14 @@ class Sync:
         if self._parts is not None:
             self._learn_part(page, self._parts.slot)
             return
-        for cutoff, slots in page.equal_cutoffs:
-            self.cutoffs.take_equal(unpack(cutoff), slots, self._asked, is_mixed=self._is_mixed)
+        for horizon, slots in page.equal_horizons:
+            self.peer_horizons.take_equal(unpack(horizon), slots, self._asked, is_mixed=self._is_mixed)
         self._learn_page(page)
 
     def _learn_page(self, page: Slots) -> None:
-        """Take a page in steps: a higher cutoff reads all records here, however few the peer has left."""
+        """Take a page in steps: a higher horizon reads all records here, however few the peer has left."""
         store = self.roster.store
-        higher = [one.slot for one in page.limits if unpack(one.cutoff) > store.cutoffs[one.slot]]
+        higher = [one.slot for one in page.limits if unpack(one.horizon) > store.horizons[one.slot]]
 
         def opened(slots: list[int]) -> None:
             if slots == higher:
@@ -201,71 +203,73 @@ class Sync:
         PageSlots(store, lambda: higher, SYNC_PAGE_KEYS, is_far=False).open(opened)
 
     def _learn_part(self, page: Slots, slot: int) -> None:
-        floor, cutoff = (
-            (unpack(page.limits[0].floor), unpack(page.limits[0].cutoff)) if page.limits else (0, 0)
+        flush_stamp, horizon = (
+            (unpack(page.limits[0].flush_stamp), unpack(page.limits[0].horizon)) if page.limits else (0, 0)
         )
-        if self._cleaned is None and self.cutoffs.may_drop(slot, cutoff):
-            # Begin again, with all records of each part. Later cutoffs are left to the next sync: they may be
-            # newer than keys that have come since the peer sorted its own.
-            self._parts, self._part, self._part_cutoff, self._cleaned = None, 0, cutoff, 0
-            self.roster.store.early_cutoffs[self] = self._early_cutoff
+        if self._cleaned is None and self.peer_horizons.may_drop(slot, horizon):
+            # Begin again, with all records of each part. Later horizons are left to the next sync: they may
+            # be newer than keys that have come since the peer sorted its own.
+            self._parts, self._part, self._part_horizon, self._cleaned = None, 0, horizon, 0
+            self.roster.store.early_horizons[self] = self._early_horizon
             self._next()
             return
-        self.roster.replica.merge_floors([(slot, floor)])
+        self.roster.replica.merge_flush_stamps([(slot, flush_stamp)])
         if self._cleaned is not None:
             assert self._parts is not None
-            if page.limits and self._part_cutoff > self.roster.store.cutoffs[slot]:  # else both are equal
+            if page.limits and self._part_horizon > self.roster.store.horizons[slot]:  # else both are equal
                 theirs = zip(page.effects[2::FIELDS], page.effects[4::FIELDS], strict=True)
-                self.cutoffs.drop(
-                    slot, self._part_cutoff, theirs, dict.fromkeys(self._parts.keys(self._part))
+                self.peer_horizons.drop(
+                    slot, self._part_horizon, theirs, dict.fromkeys(self._parts.keys(self._part))
                 )
             self._cleaned += 1
         elif not self._part:
-            self._part_cutoff = cutoff
-        self._learn(page, {slot: cutoff}, partial(self._turn_page, page))
+            self._part_horizon = horizon
+        self._learn(page, {slot: horizon}, partial(self._turn_page, page))
 
-    def _early_cutoff(self, slot: int, key: bytes) -> int:
-        """As in `Store.early_cutoffs`. A key of a later part is checked with that, also if it is new here."""
+    def _early_horizon(self, slot: int, key: bytes) -> int:
+        """As in `Store.early_horizons`. A key of a later part is checked with it, also if it is new here."""
         parts = self._parts
         if parts is None or slot != parts.slot:
             return 0
         if hash_of(key) % parts.count < (self._cleaned or 0):
-            return self._part_cutoff
+            return self._part_horizon
         parts.add(key)
         return 0
 
     def _end_parts(self, slot: int) -> None:
-        self.roster.store.early_cutoffs.pop(self, None)
-        self.cutoffs.take(slot, self._part_cutoff, has_dropped=self._cleaned is not None)
+        self.roster.store.early_horizons.pop(self, None)
+        self.peer_horizons.take(slot, self._part_horizon, has_dropped=self._cleaned is not None)
         self._parts, self._part, self._cleaned = None, 0, None
         del self._huge[slot]
 
     def _learn_limits(self, page: Slots, then: Callable[[], None]) -> None:
-        cutoffs: dict[int, int] = {}
+        horizons: dict[int, int] = {}
         packed: dict[int, list[tuple[bytes, Any]]] = {}
-        if any([is_partial(unpack(one.cutoff)) for one in page.limits]):
+        if any([is_partial(unpack(one.horizon)) for one in page.limits]):
             for _, slot, key, _, record, _ in zip(*[iter(page.effects)] * FIELDS, strict=True):
                 packed.setdefault(slot, []).append((key, record))
-        self.roster.replica.merge_floors([(one.slot, unpack(one.floor)) for one in page.limits])
+        self.roster.replica.merge_flush_stamps([(one.slot, unpack(one.flush_stamp)) for one in page.limits])
         for one in page.limits:
-            cutoffs[one.slot] = unpack(one.cutoff)
-            self.cutoffs.apply(one.slot, cutoffs[one.slot], packed.get(one.slot, []))
-        self._learn(page, cutoffs, then)
+            horizons[one.slot] = unpack(one.horizon)
+            self.peer_horizons.apply(one.slot, horizons[one.slot], packed.get(one.slot, []))
+        self._learn(page, horizons, then)
 
-    def _learn(self, page: Slots, cutoffs: dict[int, int], then: Callable[[], None]) -> None:
-        if not self.roster.store.when_here(page.effects[2::FIELDS], lambda: self._learn(page, cutoffs, then)):
+    def _learn(self, page: Slots, horizons: dict[int, int], then: Callable[[], None]) -> None:
+        if not self.roster.store.when_here(
+            page.effects[2::FIELDS], lambda: self._learn(page, horizons, then)
+        ):
             return
         replica = self.roster.replica
-        cutoffs = self.cutoffs.for_merging(
-            page.effects[1::FIELDS], cutoffs, is_recovering=self._is_peer_recovering
+        horizons = self.peer_horizons.for_merging(
+            page.effects[1::FIELDS], horizons, is_recovering=self._is_peer_recovering
         )
-        effects = self.cutoffs.second_hand.wanted(
+        effects = self.peer_horizons.second_hand.wanted(
             page.effects, is_changing=self.roster.coordinator.table.is_changing
         )
-        self.records += replica.merge_records(effects, cutoffs)
+        self.records += replica.merge_records(effects, horizons)
         offered = replica.offered(effects)
         self.has_differences = bool(self.records or offered)
-        Pull(replica.keyspace, self.link.fetch, offered, partial(self._pulled, then), cutoffs).start()
+        Pull(replica.keyspace, self.link.fetch, offered, partial(self._pulled, then), horizons).start()
 
     def _pulled(self, then: Callable[[], None], pull: Pull) -> None:
         self.records += pull.records

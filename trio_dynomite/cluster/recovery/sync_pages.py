@@ -7,7 +7,7 @@ with many keys, as under a busy hash tag, is named with the digests of groups of
 that differ need tokens. A slot with very many keys, or with more bytes than a page, is read part by part
 (`parts.py`).
 
-Digests leave out cutoffs that are not partial. So a node that starts or gets slots also asks for those of
+Digests leave out GC horizons that are not partial. So a node that starts or gets slots also asks for those of
 equal slots. Without them, it would take a deleted key from another replica's backup for one that it missed.
 """
 
@@ -50,13 +50,13 @@ def known_keys(store: Store, named: NamedSlot) -> KnownKeys:
     ours = _groups(terms, count)
     differing = {at for at in range(count) if not theirs or theirs[at] != ours[at]}
     tokens = b"".join([packed_digest(term) for hashed, term in terms if hashed % count in differing])
-    return KnownKeys(pack(store.cutoffs[named.slot]), count, sorted(differing), tokens)
+    return KnownKeys(pack(store.horizons[named.slot]), count, sorted(differing), tokens)
 
 
 def known_part(parts: Parts, part: int) -> KnownKeys:
     """Describe this node's keys in one part of a slot."""
     tokens = b"".join([packed_digest(hash_of(key) * total) for key, total in parts.digests(part)])
-    return KnownKeys(pack(parts.store.cutoffs[parts.slot]), parts.count, [part], tokens)
+    return KnownKeys(pack(parts.store.horizons[parts.slot]), parts.count, [part], tokens)
 
 
 def whole_part(parts: Parts, part: int) -> KnownKeys:
@@ -154,17 +154,18 @@ class SyncPage:
         page.named = tuple(named)
         return page
 
-    def equal_cutoffs(self, compared: int, lacking: frozenset[int]) -> tuple[tuple[bytes, list[int]], ...]:
-        """Return the cutoffs of the first slots that are equal, each with its slots.
+    def equal_horizons(self, compared: int, lacking: frozenset[int]) -> tuple[tuple[bytes, list[int]], ...]:
+        """Return the GC horizons of the first slots that are equal, each with its slots.
 
-        A cutoff proves nothing without the slot's records, so the slots that may lack some are left out."""
-        if self.store.cutoffs.count(0) == len(self.store.cutoffs):  # as in a new cluster
+        A GC horizon proves nothing without the slot's records, so the slots that may lack some are left
+        out."""
+        if self.store.horizons.count(0) == len(self.store.horizons):  # as in a new cluster
             return ()
         differing, found = set(self._differing()), dict[int, list[int]]()
         for at, slot in enumerate(self.asked.slots[:compared]):
-            if (cutoff := self.store.cutoffs[slot]) and at not in differing and slot not in lacking:
-                found.setdefault(cutoff, []).append(slot)
-        return tuple([(pack(cutoff), slots) for cutoff, slots in found.items() if not is_partial(cutoff)])
+            if (horizon := self.store.horizons[slot]) and at not in differing and slot not in lacking:
+                found.setdefault(horizon, []).append(slot)
+        return tuple([(pack(horizon), slots) for horizon, slots in found.items() if not is_partial(horizon)])
 
     def _differing(self) -> Iterator[int]:
         """Iterate over the places of the slots that differ."""
@@ -223,10 +224,10 @@ class SyncPage:
         """Add the limits of a slot, and its records that the peer may lack."""
         store, slot = self.store, self.asked.slots[at]
         if store.absent_at[slot]:
-            page.limits.append(SlotLimits(slot, pack(store.floors[slot]), pack(store.cutoffs[slot])))
+            page.limits.append(SlotLimits(slot, pack(store.flush_stamps[slot]), pack(store.horizons[slot])))
         known = self.asked.known[at] if self.asked.known else None
-        if known is not None and self.parts is None and unpack(known.cutoff) < store.cutoffs[slot]:
-            known = None  # our cutoff may remove the peer's records, so it needs ours in the same turn
+        if known is not None and self.parts is None and unpack(known.horizon) < store.horizons[slot]:
+            known = None  # our horizon may remove the peer's records, so it needs ours in the same turn
         self._keys += len(store.records[slot])
         if known is None:
             records, weight = self._scan(slot)
@@ -235,7 +236,7 @@ class SyncPage:
                 page.effects += record_effect(slot, key, record)
             return
         for key, record in self._unknown(slot, known):
-            if known.cutoff and is_divisible(key, record):
+            if known.horizon and is_divisible(key, record):
                 page.effects += offer_effect(slot, key, record)
             else:
                 page.effects += record_effect(slot, key, record)

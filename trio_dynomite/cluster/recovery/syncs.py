@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator
 from attrs import define, field
 
 from trio_dynomite.cluster.liveness.peer import Peer
-from trio_dynomite.cluster.recovery.horizon import Horizon
+from trio_dynomite.cluster.recovery.horizon import Horizons
 from trio_dynomite.cluster.recovery.losses import Losses
 from trio_dynomite.cluster.recovery.sources import Sources
 from trio_dynomite.cluster.recovery.sync import Sync
@@ -34,7 +34,7 @@ class Syncs:
 
     roster: Roster
     sources: Sources
-    horizon: Horizon
+    horizons: Horizons
     losses: Losses
     has_map: Callable[[], bool]
     under_way: dict[str, Sync] = field(factory=dict)
@@ -61,7 +61,7 @@ class Syncs:
     ) -> Sync:
         """Make a sync with a connected peer."""
         assert peer.link is not None
-        return Sync(self.roster, self.sources, self.horizon, peer, peer.link, slots, on_done, is_outdated)
+        return Sync(self.roster, self.sources, self.horizons, peer, peer.link, slots, on_done, is_outdated)
 
     def _wanted(self) -> list[Peer]:
         """Return the peers to sync with. A drained one is read only if this node cannot do without it."""
@@ -181,9 +181,9 @@ class Syncs:
 
         def done(complete: bool) -> None:
             ended = self.under_way.pop(peer.name)
-            if ended.cutoffs.dropped:
+            if ended.peer_horizons.dropped:
                 roster.log(
-                    "sync.dropped", peer=peer.name, records=ended.cutoffs.dropped, why="collected since"
+                    "sync.dropped", peer=peer.name, records=ended.peer_horizons.dropped, why="collected since"
                 )
             if complete and peer.link is link:
                 self._learned(peer, ended)

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field, frozen
 
-from trio_dynomite.cluster.recovery.horizon import Horizon
+from trio_dynomite.cluster.recovery.horizon import Horizons
 from trio_dynomite.cluster.recovery.page_slots import PageSlots
 from trio_dynomite.cluster.recovery.parts import Parts, parts_for
 from trio_dynomite.cluster.recovery.sync_pages import SYNC_PAGE_KEYS
@@ -79,7 +79,7 @@ class AntiEntropy:
     """The comparisons of one node, and its answers to those of others."""
 
     roster: Roster
-    horizon: Horizon
+    horizons: Horizons
     syncs: Syncs
     delivery: Delivery
     tombstones: TombstoneCollection
@@ -115,7 +115,7 @@ class AntiEntropy:
     def __attrs_post_init__(self) -> None:
         self.branches = Branches(self.roster.store)
         self.verifier = Verifier(self.roster.store)
-        self.repairing = Repairing(self.roster, self.horizon, self.syncs, self.delivery)
+        self.repairing = Repairing(self.roster, self.horizons, self.syncs, self.delivery)
         self.handoff = Handoff(self.repairing, self.keep)
         self.delivery.compare = self.hurry
         broadcasts = self.roster.broadcasts
@@ -140,7 +140,7 @@ class AntiEntropy:
             return True
         if self.urgent and any([one.peer.is_serving and one.peer.synced for one in self.urgent.values()]):
             return True
-        is_busy = self.horizon.collector.is_busy or self.handoff.is_busy or self._may_complete_sums
+        is_busy = self.horizons.collector.is_busy or self.handoff.is_busy or self._may_complete_sums
         return self.comparison is not None or is_busy
 
     def tick(self) -> None:
@@ -156,7 +156,7 @@ class AntiEntropy:
             self._parts = {name: one for name, one in self._parts.items() if one.used_s > now_s - _PARTS_S}
         if self.comparison is not None:
             self.comparison.go_on()
-        elif not self.horizon.collector.is_busy:
+        elif not self.horizons.collector.is_busy:
             wanted = self._next_wanted(now_s)
             if wanted is not None:
                 self.urgent.pop(wanted.peer.name, None)
@@ -200,9 +200,9 @@ class AntiEntropy:
             self.comparison = Comparison(self.repairing, self, peer, peer.link, slots, now_s, is_whole=False)
             self.comparison.start()
 
-    def take_cutoff(self, slot: int, cutoff: int) -> None:
-        """Apply the cutoff of another replica."""
-        self.horizon.adopt(slot, cutoff)
+    def take_horizon(self, slot: int, horizon: int) -> None:
+        """Apply the GC horizon of another replica."""
+        self.horizons.adopt(slot, horizon)
 
     def ended(self, comparison: Comparison) -> None:
         """Count a comparison that has ended."""
@@ -271,8 +271,8 @@ class AntiEntropy:
         name = (acceptor, call.comparison, one.slot)
         parts = self._parts.setdefault(name, Parts(store, one.slot, call.parts))
         parts.used_s = self.roster.turn.mono_s
-        if self.horizon.collector.is_busy or not parts.sort():
-            answer([SlotDifference(one.slot, one.floor, one.cutoff, [], 0, [], is_complete=False)])
+        if self.horizons.collector.is_busy or not parts.sort():
+            answer([SlotDifference(one.slot, one.flush_stamp, one.horizon, [], 0, [], is_complete=False)])
             return
         if call.part == call.parts - 1:
             del self._parts[name]
@@ -286,7 +286,7 @@ class AntiEntropy:
         of_part: Sums | None = None,
     ) -> None:
         """Compare keys. First read the slots that a late member hands over: it would drop what is older than
-        their cutoffs, and so would this node if that came as hints."""
+        their GC horizons, and so would this node if that came as hints."""
         peer, store = acceptor.peer, self.roster.store
         is_far = self.roster.is_far(peer)
         page = PageSlots(store, lambda: [one.slot for one in call.slots], SYNC_PAGE_KEYS, is_far)
@@ -302,8 +302,8 @@ class AntiEntropy:
                 answer(None)
 
         is_first = not (isinstance(call, ComparePart) and call.part)
-        told = {one.slot: unpack(one.cutoff) for one in call.slots}
-        if is_first and (slots := self.horizon.collected_without(peer, told)):
+        told = {one.slot: unpack(one.horizon) for one in call.slots}
+        if is_first and (slots := self.horizons.collected_without(peer, told)):
             self.syncs.copy_again(peer, slots, copied)
         else:
             page.open(compare)
@@ -319,29 +319,29 @@ class AntiEntropy:
         """Return, for each open slot, the records that differ, and the hashes of the keys that the peer
         should send.
 
-        The node with the lower cutoff raises it first. The answer is None while this node collects
+        The node with the lower horizon raises it first. The answer is None while this node collects
         tombstones or builds a collection, or has not yet read the peer's records, or must read them again."""
         answers: list[SlotDifference] = []
         room = PAGE_BYTES
         store, replica = self.roster.store, self.roster.replica
         # Only neighbours are synced with. Any other node hands its slots over.
         if (
-            self.horizon.collector.is_busy
+            self.horizons.collector.is_busy
             or self.roster.is_building
             or (acceptor.peer.is_neighbour and not acceptor.peer.synced)
         ):
             answer(None)
             return
-        if any([self.horizon.was_left_out(one.slot, unpack(one.cutoff)) for one in page]):
+        if any([self.horizons.was_left_out(one.slot, unpack(one.horizon)) for one in page]):
             self.syncs.copy_again(acceptor.peer, [one.slot for one in page])
             answer(None)
             return
-        replica.merge_floors([(one.slot, unpack(one.floor)) for one in page])
+        replica.merge_flush_stamps([(one.slot, unpack(one.flush_stamp)) for one in page])
         for one in page:
-            slot, cutoff = one.slot, unpack(one.cutoff)
-            self.horizon.adopt(slot, cutoff)
-            limits = (slot, pack(store.floors[slot]), pack(store.cutoffs[slot]))
-            if store.cutoffs[slot] > cutoff:
+            slot, horizon = one.slot, unpack(one.horizon)
+            self.horizons.adopt(slot, horizon)
+            limits = (slot, pack(store.flush_stamps[slot]), pack(store.horizons[slot]))
+            if store.horizons[slot] > horizon:
                 answers.append(SlotDifference(*limits, [], 0, [], is_complete=False))
                 continue
             if of_part is None and acceptor.peer.compares_parts and (count := parts_for(store, slot)):

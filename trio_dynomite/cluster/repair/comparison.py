@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 from attrs import define, field
 
 from trio_dynomite.cluster.links.link import LOST
-from trio_dynomite.cluster.recovery.horizon import Horizon
+from trio_dynomite.cluster.recovery.horizon import Horizons
 from trio_dynomite.cluster.recovery.page_slots import PageSlots
 from trio_dynomite.cluster.recovery.parts import Parts, parts_for
 from trio_dynomite.cluster.recovery.second_hand import first_hand
@@ -110,7 +110,7 @@ class Repairing:
     """What all comparisons of a node use."""
 
     roster: Roster
-    horizon: Horizon
+    horizons: Horizons
     syncs: Syncs
     delivery: Delivery
     rate: int = 16 << 20
@@ -120,8 +120,8 @@ class Repairing:
 class Comparer(Protocol):
     """Who has begun a comparison."""
 
-    def take_cutoff(self, slot: int, cutoff: int) -> None:
-        """Apply the peer's cutoff."""
+    def take_horizon(self, slot: int, horizon: int) -> None:
+        """Apply the peer's horizon."""
 
     def ended(self, comparison: Comparison) -> None:
         """Note that it is over."""
@@ -183,7 +183,7 @@ class Comparison:
         """Take the next step if it is due."""
         if self._is_waiting or self.is_over or self.repairing.roster.turn.mono_s < self._next_s:
             return
-        if self.repairing.horizon.collector.is_busy:
+        if self.repairing.horizons.collector.is_busy:
             if self._parts is None:  # or a huge slot might never get to its end
                 self._end()  # what the peer may have forgotten, and we have not yet, is no difference
             return
@@ -265,7 +265,7 @@ class Comparison:
         store, known = self.repairing.roster.store, list[int]()
         for key, found in key_digests(totals).items():
             known += (hash_of(key), found)
-        return SlotKeys(slot, pack(store.floors[slot]), pack(store.cutoffs[slot]), known)
+        return SlotKeys(slot, pack(store.flush_stamps[slot]), pack(store.horizons[slot]), known)
 
     def _send_keys(self, slots: list[int]) -> None:
         if self.is_over:
@@ -278,7 +278,7 @@ class Comparison:
 
     def _keys(self, answer: list[SlotDifference]) -> None:
         roster = self.repairing.roster
-        if any([self.repairing.horizon.was_left_out(part.slot, unpack(part.cutoff)) for part in answer]):
+        if any([self.repairing.horizons.was_left_out(part.slot, unpack(part.horizon)) for part in answer]):
             self.repairing.syncs.copy_again(self.peer, self.left)
             self._end()
             return
@@ -301,8 +301,8 @@ class Comparison:
             self._merge(answer)
             offered = [key for part in answer for key in roster.replica.offered(part.effects)]
         roster.store.unpin(keys)
-        cutoffs = {part.slot: unpack(part.cutoff) for part in answer}
-        Pull(roster.keyspace, self.link.fetch, offered, self._pulled, cutoffs).start()
+        horizons = {part.slot: unpack(part.horizon) for part in answer}
+        Pull(roster.keyspace, self.link.fetch, offered, self._pulled, horizons).start()
 
     def _pulled(self, pull: Pull) -> None:
         self._is_waiting = False
@@ -315,12 +315,12 @@ class Comparison:
     def _merge(self, answer: list[SlotDifference]) -> None:
         replica, ring = self.repairing.roster.replica, self.repairing.roster.own.ring
         is_copy = partial(is_second_hand, ring, sender=self.peer.name, receiver=replica.node.name)
-        replica.merge_floors([(part.slot, unpack(part.floor)) for part in answer])
+        replica.merge_flush_stamps([(part.slot, unpack(part.flush_stamp)) for part in answer])
         for part in answer:
-            slot, cutoff = part.slot, unpack(part.cutoff)
-            self.comparer.take_cutoff(slot, cutoff)
+            slot, horizon = part.slot, unpack(part.horizon)
+            self.comparer.take_horizon(slot, horizon)
             part.effects = first_hand(part.effects, ring, is_copy)
-            self.records += replica.merge_records(part.effects, {slot: cutoff})
+            self.records += replica.merge_records(part.effects, {slot: horizon})
             self._pace(part.weight)
             if part.wanted:
                 self._send_records(part)
@@ -367,7 +367,7 @@ class Comparison:
         was_owner = holds(
             self.repairing.syncs.sources.data_ring.former_ring, me, ring.partitioner.position(key)
         )
-        may_be_news = was_owner and newest(record) > roster.store.cutoffs[slot]
+        may_be_news = was_owner and newest(record) > roster.store.horizons[slot]
         return is_second_hand(ring, key, me, self.peer.name) and not may_be_news
 
     def _pace(self, size: int) -> None:

@@ -2,9 +2,10 @@
 
 Slots are handed over when all their replicas serve them, and have stored them if they keep data; other
 nodes do not matter. They are compared with one replica, as in anti-entropy. The replica gets the records that
-it lacks as hints. When it has them all, they are removed here without tombstones. So is the slot's cutoff,
-which would tell peers that all older keys were deleted. From the comparison on, the node no longer tells that
-it has the range completely (`DataRing.held`), so that a new owner that goes back to a backup waits.
+it lacks as hints. When it has them all, they are removed here without tombstones. So is the slot's GC
+horizon, which would tell peers that all older keys were deleted. From the comparison on, the node no longer
+tells that it has the range completely (`DataRing.held`), so that a new owner that goes back to a backup
+waits.
 """
 
 from __future__ import annotations
@@ -56,7 +57,7 @@ class Handoff:
     _is_opening: bool = False
     """The store calls `_forget` when it has read that slot."""
     _dropping: Sweep | None = None
-    """A huge slot that takes a cutoff in steps. Its comparison repeats its question until then."""
+    """A huge slot that takes a GC horizon in steps. Its comparison repeats its question until then."""
     _holders: set[Peer] = field(factory=set)
     """The replicas of the slots that are compared."""
     _needed: set[Peer] = field(factory=set)
@@ -75,28 +76,28 @@ class Handoff:
         """The node's roster."""
         return self.repairing.roster
 
-    def take_cutoff(self, slot: int, cutoff: int) -> None:
-        """Apply a cutoff that was decided without this node."""
+    def take_horizon(self, slot: int, horizon: int) -> None:
+        """Apply a GC horizon that was decided without this node."""
         store = self.roster.store
-        if cutoff <= store.cutoffs[slot]:
+        if horizon <= store.horizons[slot]:
             return
         if not store.is_huge(slot):
-            self.repairing.horizon.drop_handed_over(slot, cutoff)
-            self.repairing.horizon.adopt(slot, cutoff)
+            self.repairing.horizons.drop_handed_over(slot, horizon)
+            self.repairing.horizons.adopt(slot, horizon)
         elif self._dropping is None:
-            self._dropping = Sweep(slot, cutoff, store.keys(slot))
-            store.early_cutoffs[self] = lambda one, key: cutoff if one == slot else 0
+            self._dropping = Sweep(slot, horizon, store.keys(slot))
+            store.early_horizons[self] = lambda one, key: horizon if one == slot else 0
 
     def _drop(self, left: Sweep) -> None:
         if keys := list(islice(left.keys, _RECORDS_A_TURN)):
-            self.repairing.horizon.drop_handed_over(left.slot, left.cutoff, keys)
+            self.repairing.horizons.drop_handed_over(left.slot, left.horizon, keys)
         else:
             self._stop_dropping()
-            self.repairing.horizon.adopt(left.slot, left.cutoff)
+            self.repairing.horizons.adopt(left.slot, left.horizon)
 
     def _stop_dropping(self) -> None:
         self._dropping = None
-        self.roster.store.early_cutoffs.pop(self, None)
+        self.roster.store.early_horizons.pop(self, None)
 
     def ended(self, comparison: Comparison) -> None:
         """Go on after a comparison."""
@@ -141,15 +142,15 @@ class Handoff:
 
     def _left(self) -> Iterator[tuple[range, list[int], list[Peer]]]:
         """Iterate over the ranges of other nodes of which this one has anything: their whole slots, those
-        with records or a cutoff here, and their replicas."""
+        with records or a GC horizon here, and their replicas."""
         roster, ring = self.roster, self.roster.own.ring
-        records, cutoffs, learned = roster.store.records, roster.store.cutoffs, roster.own.data.learned
+        records, horizons, learned = roster.store.records, roster.store.horizons, roster.own.data.learned
         size = ring.partitioner.ring_size // SLOTS
         for part in ring.ranges:
             if roster.node.name not in part.placement.all:
                 whole = range(-(-part.first // size), (part.last + 1) // size)
                 slots = [
-                    slot for slot in whole if (len(records[slot]) or cutoffs[slot]) and slot not in learned
+                    slot for slot in whole if (len(records[slot]) or horizons[slot]) and slot not in learned
                 ]
                 if slots or self._holds(whole):
                     yield whole, slots, [roster.peers[name] for name in part.placement.all]
@@ -195,7 +196,7 @@ class Handoff:
                 break
         self._hold_links()
         if peer is not None and peer.link is not None:
-            self.repairing.horizon.tell_latecomers(peer)
+            self.repairing.horizons.tell_latecomers(peer)
             self._refused = peer.hints.refused
             self._comparison = Comparison(
                 self.repairing, self, peer, peer.link, slots[:_SLOTS_MAX], now_s, is_whole=False
@@ -203,14 +204,14 @@ class Handoff:
             self._comparison.start()
 
     def _clear_empty(self, slots: list[int]) -> list[int]:
-        """Remove the cutoffs of empty slots, such as older versions have left. Return the other slots."""
+        """Remove the GC horizons of empty slots, such as older versions have left. Return the other slots."""
         store = self.roster.store
         filled = []
         for slot in slots:
             if len(store.records[slot]):
                 filled.append(slot)
             else:
-                self.repairing.horizon.clear(slot)
+                self.repairing.horizons.clear(slot)
         return filled
 
     def _wait_for(self, compared: Comparison) -> None:
@@ -231,7 +232,7 @@ class Handoff:
                 break
             self._is_opening = False
             slot = self._leaving[-1]
-            self.repairing.horizon.clear(slot)
+            self.repairing.horizons.clear(slot)
             if self._keys is None and store.is_huge(slot):
                 self._keys = store.keys(slot)
             if self._keys is None:

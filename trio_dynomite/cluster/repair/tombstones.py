@@ -3,7 +3,7 @@
 A node works in **rounds** of two phases. In the first, it compares itself with every replica of its slots,
 and so gets everything that they had when the phase began. In the second, it does that again, and they get
 everything that it had. A write that was then older than `grace_s` is now on all replicas, and no clock gives
-such old timestamps any more. That time is the **cutoff** of the slots (`recovery/horizon.py`). It is sent
+such old timestamps any more. That time is the **horizon** of the slots (`recovery/horizon.py`). It is sent
 to all replicas, and each removes its tombstones up to it.
 
 If a replica is down, has lost its connection, or has missed more than its hints contain, its slots leave the
@@ -23,8 +23,8 @@ from typing import TYPE_CHECKING
 from attrs import define, field
 
 from trio_dynomite.cluster.links.clocks import Clocks
-from trio_dynomite.cluster.recovery.horizon import Horizon
-from trio_dynomite.data.stamp import cutoff_at
+from trio_dynomite.cluster.recovery.horizon import Horizons
+from trio_dynomite.data.stamp import horizon_at
 from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.frames import Condition
 from trio_dynomite.storage.tombstones import (
@@ -41,7 +41,7 @@ if TYPE_CHECKING:
 _READ_A_SECOND = 2000
 """On disk: how many records may be read on average for sparse tombstones."""
 _SPACING, _PAUSE = 0.5, 0.25
-"""Parts of `grace_s`: how much a slot's cutoff rises at least, and the time between two rounds."""
+"""Parts of `grace_s`: how much a slot's horizon rises at least, and the time between two rounds."""
 
 
 @define(eq=False)
@@ -73,7 +73,7 @@ class Participant:
 class Round:
     """A round under way."""
 
-    cutoff: int
+    horizon: int
     slots: set[int]
     participants: dict[str, Participant]
     began_s: float
@@ -114,7 +114,7 @@ class TombstoneCollection:
     """The rounds of one node."""
 
     roster: Roster
-    horizon: Horizon
+    horizons: Horizons
     clocks: Clocks
     may_lack_members: Callable[[], bool]
     grace_s: float = 0.0
@@ -140,7 +140,7 @@ class TombstoneCollection:
 
     def tick(self) -> None:
         """Do the next step."""
-        self.horizon.collector.work()
+        self.horizons.collector.work()
         now_s = self.roster.turn.mono_s
         if self.round is None:
             if now_s >= self._next_s and self.may_begin:
@@ -149,7 +149,7 @@ class TombstoneCollection:
             return
         self.round.drop_broken()
         # Effects that are newer than a loan may still come, with their original timestamps.
-        self.round.slots -= self.roster.store.hidden.slots_until(self.round.cutoff)
+        self.round.slots -= self.roster.store.hidden.slots_until(self.round.horizon)
         if not self.round.slots:
             self.round = None
         elif self.round.go_on(now_s, self.roster.settings.down_after_s):
@@ -165,15 +165,15 @@ class TombstoneCollection:
         shared = {peer: roster.replica.slots_shared_with(peer) for peer in roster.peers.values()}
         others = [peer.name for peer, slots in shared.items() if slots]
         slowest_ms = self.clocks.slowest_ms(others, roster.turn.now_ms, roster.turn.mono_s)
-        cutoff = cutoff_at(slowest_ms - int(self.grace_s * 1000))
-        worth = cutoff - cutoff_at(int(self.grace_s * _SPACING * 1000))
-        # A cutoff of other slots would be decided without their replicas, and reach them later.
-        garbage = {slot for slot in slots_with_garbage(store) & own if store.cutoffs[slot] < worth}
-        wanted = garbage | self.horizon.disputed(own, cutoff)
+        horizon = horizon_at(slowest_ms - int(self.grace_s * 1000))
+        worth = horizon - horizon_at(int(self.grace_s * _SPACING * 1000))
+        # A horizon of other slots would be decided without their replicas, and reach them later.
+        garbage = {slot for slot in slots_with_garbage(store) & own if store.horizons[slot] < worth}
+        wanted = garbage | self.horizons.disputed(own, horizon)
         participants: dict[str, Participant] = {}
         absent: list[str] = []
         for peer, compared in shared.items():
-            common = wanted.intersection(compared) | self.horizon.still_to_get(peer, wanted)
+            common = wanted.intersection(compared) | self.horizons.still_to_get(peer, wanted)
             may_collect = peer.is_serving and not peer.flags & Condition.KEEPS_TOMBSTONES
             if common and may_collect and peer.has_same_ring and peer.link is not None:
                 lost = (peer.hints.refused, peer.hints.expired)
@@ -185,7 +185,7 @@ class TombstoneCollection:
         if store.capabilities.is_on_disk:
             worth_it = worth_reading(store, garbage & wanted, int(self.pause_s * _READ_A_SECOND))
             wanted = worth_it | (wanted - garbage)
-        return Round(cutoff, wanted, participants, roster.turn.mono_s) if wanted else None
+        return Round(horizon, wanted, participants, roster.turn.mono_s) if wanted else None
 
     def _log_held(self, absent: list[str]) -> None:
         """Log which replicas prevent a collection, since it may last forever."""
@@ -196,9 +196,9 @@ class TombstoneCollection:
                 self.roster.log("collection.held", by=",".join(absent), why=why)
 
     def _end(self, ended: Round) -> None:
-        """Send the cutoff to the replicas, and apply it here."""
+        """Send the horizon to the replicas, and apply it here."""
         self.round = None
         self.rounds += 1
         for participant in ended.participants.values():
-            self.horizon.announce(participant.peer, ended.cutoff, sorted(ended.slots & participant.slots))
-        self.horizon.collector.add(sorted(ended.slots), ended.cutoff)
+            self.horizons.announce(participant.peer, ended.horizon, sorted(ended.slots & participant.slots))
+        self.horizons.collector.add(sorted(ended.slots), ended.horizon)

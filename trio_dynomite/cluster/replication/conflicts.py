@@ -52,7 +52,7 @@ from trio_dynomite.data.stamp import (
     NODE_BITS,
     NODE_MASK,
     HybridClock,
-    cutoff_at,
+    horizon_at,
     is_expiry,
     milliseconds,
     unpack,
@@ -116,7 +116,7 @@ class Conflicts:
         """Note that a node is connected again."""
         if is_far:
             self._far.add(node)
-        self._heard[node] = cutoff_at(self._now_ms)
+        self._heard[node] = horizon_at(self._now_ms)
         if self._is_apart(node):
             self._apart[node] = self._apart[node][0], self._now_ms
             self.keep()
@@ -149,7 +149,7 @@ class Conflicts:
     def recall(self, node: int, since_ms: int, heard_ms: int, *, has_relay: bool) -> None:
         """Take times of the last run. `has_relay`: other replicas of both nodes have got its writes."""
         self._apart[node] = since_ms, None
-        self._heard[node] = cutoff_at(heard_ms)
+        self._heard[node] = horizon_at(heard_ms)
         if has_relay:
             self._relayed.add(node)
 

@@ -97,8 +97,8 @@ class CatchUp:
 
     keyspace: StoreKeyspace
     key: bytes
-    cutoff_there: int = 0
-    """The peer's cutoff of the slot, if it is known."""
+    horizon_there: int = 0
+    """The peer's horizon of the slot, if it is known."""
     is_urgent: bool = False
     """As in `Lack`."""
     is_new: bool = False
@@ -193,7 +193,7 @@ class CatchUp:
         return False
 
     def _may_apply(self, patches: list[bytes]) -> bool:
-        """Whether the store would take all of these after a rewind. It ignores those up to its cutoff."""
+        """Whether the store would take all of these after a rewind. It ignores those up to its GC horizon."""
         store = self.keyspace.store
         return not self._way_back or stamp_of(patches[0]) > store.absent_at[store.slot_of(self.key)]
 
@@ -228,4 +228,4 @@ class CatchUp:
 
     def _merge(self, theirs: Record) -> None:
         store = self.keyspace.store
-        self.is_new |= store.merge(store.slot_of(self.key), self.key, theirs, self.cutoff_there)
+        self.is_new |= store.merge(store.slot_of(self.key), self.key, theirs, self.horizon_there)

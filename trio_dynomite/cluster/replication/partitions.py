@@ -27,7 +27,7 @@ class Partitions:
     roster: Roster
     conflicts: Conflicts = field(init=False)
     late_until: Callable[[str], int]
-    """As in `Horizon`."""
+    """As in `Horizons`."""
     keep: Callable[[], None]
     """Stores what `stored` returns."""
 

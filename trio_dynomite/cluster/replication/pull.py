@@ -27,8 +27,8 @@ class Pull:
     """The keys that were not asked for yet."""
     on_done: Callable[[Pull], None]
     """Called once, when all is merged or the link has ended."""
-    cutoffs: Mapping[int, int] = field(factory=dict)
-    """The peer's cutoffs of the keys' slots, if they are known."""
+    horizons: Mapping[int, int] = field(factory=dict)
+    """The peer's horizons of the keys' slots, if they are known."""
     is_urgent: bool = False
     """As in `Lack`."""
     is_complete: bool = False
@@ -61,7 +61,7 @@ class Pull:
         keyspace, keys = self.keyspace, self.keys[-count:]
         del self.keys[-count:]
         self._begun = [
-            CatchUp(keyspace, key, self.cutoffs.get(keyspace.store.slot_of(key), 0), self.is_urgent)
+            CatchUp(keyspace, key, self.horizons.get(keyspace.store.slot_of(key), 0), self.is_urgent)
             for key in keys
         ]
         self._ask()

@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     from trio_dynomite.storage.store import Store
     from trio_dynomite.topology.ring import Placement
 
-_NO_CUTOFFS: Mapping[int, int] = MappingProxyType({})
+_NO_HORIZONS: Mapping[int, int] = MappingProxyType({})
 _LARGE = 1000
 """Elements of a large collection."""
 
@@ -59,8 +59,8 @@ class Replica:
     _shared: dict[str, list[int]] = field(factory=dict)
     """For each peer, the slots of which both nodes have copies."""
     _beside: dict[str, set[int]] | None = None
-    proves_deletion: Callable[[bytes, int], bool] = lambda key, cutoff: True
-    """Whether an unknown key counts as deleted at the cutoff of its slot (`recovery/horizon.py`)."""
+    proves_deletion: Callable[[bytes, int], bool] = lambda key, horizon: True
+    """Whether an unknown key counts as deleted at the GC horizon of its slot (`recovery/horizon.py`)."""
     on_offer_taken: Callable[[Peer, int], None] = lambda peer, size: None
     """Called with the real size of hints: those of large records are only offers."""
 
@@ -98,21 +98,21 @@ class Replica:
             if kind != FLUSH and not self.store.missing([key]):
                 keyspace.expire_if_due(key, min(milliseconds(clock << NODE_BITS), keyspace.now_ms))
 
-    def merge_floors(self, floors: Iterable[tuple[int, int]]) -> None:
+    def merge_flush_stamps(self, flush_stamps: Iterable[tuple[int, int]]) -> None:
         """Apply a peer's last flushes of some slots. Adjacent ones are flushed together, because a store may
         look at its whole cache each time."""
         keyspace, store = self.keyspace, self.keyspace.store
         runs: list[tuple[int, int, int]] = []
-        for slot, floor in floors:
-            if floor > store.floors[slot]:
-                first = runs.pop()[0] if runs and runs[-1][1:] == (slot - 1, floor) else slot
-                runs.append((first, slot, floor))
-        for first, last, floor in runs:
-            keyspace.clock.hear(floor)
-            store.flush(first, last, floor)
+        for slot, flush_stamp in flush_stamps:
+            if flush_stamp > store.flush_stamps[slot]:
+                first = runs.pop()[0] if runs and runs[-1][1:] == (slot - 1, flush_stamp) else slot
+                runs.append((first, slot, flush_stamp))
+        for first, last, flush_stamp in runs:
+            keyspace.clock.hear(flush_stamp)
+            store.flush(first, last, flush_stamp)
 
-    def merge_records(self, effects: Flat, cutoffs: Mapping[int, int] = _NO_CUTOFFS) -> int:
-        """Merge whole records from a peer, with its cutoffs of their slots. Return how many were new here.
+    def merge_records(self, effects: Flat, horizons: Mapping[int, int] = _NO_HORIZONS) -> int:
+        """Merge whole records from a peer, with its horizons of their slots. Return how many were new here.
 
         Offers are left to a `Pull`."""
         store, clock = self.store, self.keyspace.clock
@@ -121,7 +121,7 @@ class Replica:
         news = 0
         for kind, slot, key, _, packed, _ in zip(*[iter(effects)] * FIELDS, strict=True):
             if kind != OFFER:
-                news += store.merge(slot, key, unpack_record(packed), cutoffs.get(slot, 0))
+                news += store.merge(slot, key, unpack_record(packed), horizons.get(slot, 0))
         return news
 
     def offered(self, effects: Flat) -> list[bytes]:
@@ -139,8 +139,8 @@ class Replica:
         slot = store.slot_of(key)
         if (record := store.records[slot].get(key)) is not None:
             return record
-        if (cutoff := store.cutoffs[slot]) and not self.proves_deletion(key, cutoff):
-            return tombstone(store.floors[slot]) if store.floors[slot] else ABSENT
+        if (horizon := store.horizons[slot]) and not self.proves_deletion(key, horizon):
+            return tombstone(store.flush_stamps[slot]) if store.flush_stamps[slot] else ABSENT
         return store.absent(slot)
 
     def records_of(

@@ -139,12 +139,12 @@ def revert_of(keyspace: StoreKeyspace, key: bytes, until: int) -> Revert | None:
     """Begin the revert of this node's writes up to a clock; None if the record is small."""
     store = keyspace.store
     slot = store.slot_of(key)
-    record, cutoff = store.get(slot, key), store.cutoffs[slot]
+    record, horizon = store.get(slot, key), store.horizons[slot]
     if not is_divisible(key, record):
         return None
     if isinstance(record[COUNTS], Cells):
-        return CellsRevert(keyspace, key, cutoff)
-    return SequenceRevert(keyspace, key, cutoff, until=until)
+        return CellsRevert(keyspace, key, horizon)
+    return SequenceRevert(keyspace, key, horizon, until=until)
 
 
 def _head_of(record: Record) -> tuple[int, str]:

@@ -1,7 +1,7 @@
 """Surveys: what a replica does with one stretch of the ring for a command on all keys.
 
 FLUSHDB deletes the keys one by one, some in each turn (`Emptying`), if other databases have keys, too. A
-floor (`storage/store.py`) would also delete writes to those that have not arrived here yet.
+flush timestamp (`storage/store.py`) would also delete writes to those that have not arrived here yet.
 """
 
 from __future__ import annotations
@@ -180,8 +180,8 @@ def _unreadable(surveyor: Surveyor, why: UnreadableError) -> bytes:
 
 
 def _has_keys_back(surveyor: Surveyor, survey: Flush | Empty, answer: Answer) -> bool:
-    """Whether a flush can run: its floor would end the loans, while the borrower has copies. If not, it is
-    tried again until its deadline."""
+    """Whether a flush can run: its flush timestamp would end the loans, while the borrower has copies. If
+    not, it is tried again until its deadline."""
     turn, replica_set = surveyor.turn, surveyor.table.of_position(survey.first)
     if not replica_set.is_ready or (
         isinstance(survey, Empty) and (surveyor.store.is_numbered or survey.database)

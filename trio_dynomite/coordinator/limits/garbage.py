@@ -1,23 +1,23 @@
 """Collect tombstones early when they take too much of `maxmemory`.
 
 A cache makes tombstones as fast as it takes new keys, so it cannot wait for `repair.tombstone_grace`, nor for
-comparisons of keys. The primary announces a cutoff, which moves the replicas' clocks past it, and asks for
+comparisons of keys. The primary announces a horizon, which moves the replicas' clocks past it, and asks for
 the digests of its slots. The question follows its effects on the same connection. If all replicas have the
-same digest as the primary had, each has every write up to the cutoff, and the slot is collected. Other slots
+same digest as the primary had, each has every write up to the horizon, and the slot is collected. Other slots
 wait for the next round, or for anti-entropy.
 
 If tombstones take twice as much, a node that may evict leaves out the replicas that do not serve. Such a
-cutoff is **partial** (`data/stamp.py`), and those replicas must copy the slot afresh
+horizon is **partial** (`data/stamp.py`), and those replicas must copy the slot afresh
 (`storage/tombstones.py`). Without a majority, that evicts whatever the others have written meanwhile. So a
 minority first lets tombstones take the room that its keys leave: keys that only expire never fill it.
 
-A primary may fail before it has told anyone of a partial cutoff. Counts have no timestamp of their own, so
-that cutoff would later delete the counters that its successor has begun. Under a `volatile` policy, a node
-therefore begins counters with a written value until it has read all replicas (`Store.may_lack_cutoffs`).
-The primaries of other datacenters count while a round is under way. So a partial cutoff is announced, too,
+A primary may fail before it has told anyone of a partial horizon. Counts have no timestamp of their own, so
+that horizon would later delete the counters that its successor has begun. Under a `volatile` policy, a node
+therefore begins counters with a written value until it has read all replicas (`Store.may_lack_horizons`).
+The primaries of other datacenters count while a round is under way. So a partial horizon is announced, too,
 and all replicas begin counters with a written value until they have it.
 
-Effects on a lent key may still come, with timestamps after that of its loan. So its slot gets a cutoff from
+Effects on a lent key may still come, with timestamps after that of its loan. So its slot gets a horizon from
 before the loan. It gets no partial one, which would delete the counts that the borrower begins meanwhile.
 """
 
@@ -32,14 +32,14 @@ from attrs import define, field
 
 from trio_dynomite.cluster.links.clocks import Clocks
 from trio_dynomite.cluster.recovery.collector import RECORDS_A_TURN
-from trio_dynomite.cluster.recovery.horizon import Horizon
+from trio_dynomite.cluster.recovery.horizon import Horizons
 from trio_dynomite.data.stamp import (
     MAJORITY,
     MINORITY,
-    cutoff_at,
+    horizon_at,
     is_partial,
     milliseconds,
-    partial_cutoff,
+    partial_horizon,
 )
 from trio_dynomite.protocol.calls import AskMixedSlotDigests
 from trio_dynomite.protocol.frames import Condition
@@ -76,8 +76,8 @@ class Question:
     """The replicas that are asked."""
     needed: list[Peer]
     """Those that must have equal digests."""
-    partial_cutoff: int
-    """The cutoff for slots that any other replica lacks."""
+    partial_horizon: int
+    """The horizon for slots that any other replica lacks."""
     equal: dict[Peer, set[int]] = field(factory=dict)
     """For each replica that has answered, the slots with equal digests."""
 
@@ -93,7 +93,7 @@ class EarlyCollection:
     """The early rounds of one node."""
 
     roster: Roster
-    horizon: Horizon
+    horizons: Horizons
     clocks: Clocks
     table: RoutingTable
     tombstones: TombstoneCollection
@@ -107,16 +107,16 @@ class EarlyCollection:
     _awaited: int = 0
     """The number of outstanding answers."""
     _steps: deque[tuple[Question, int, list[int]]] = field(factory=deque)
-    """Cutoffs, and the slots that are still to get them."""
+    """Horizons, and the slots that are still to get them."""
     _least: int = 0
     """The least garbage since the last round."""
     _again_s: float = 0.0
     _expected_until_s: float | None = None
-    """Set while some replicas may get a partial cutoff before the counts of another datacenter."""
+    """Set while some replicas may get a partial horizon before the counts of another datacenter."""
 
     def __attrs_post_init__(self) -> None:
         self._hints_max, self.measure = self.roster.hints.bytes_max, self._in_memory
-        self.horizon.on_partial = self._expect_partial
+        self.horizons.on_partial = self._expect_partial
 
     def _in_memory(self) -> tuple[int, int]:
         usage = self.roster.store.usage
@@ -124,20 +124,20 @@ class EarlyCollection:
 
     def configure(self, limit: int, policy: str) -> None:
         """Follow `maxmemory` and its policy."""
-        self.limit, self.policy, self.horizon.collector.is_hurried = limit, policy, limit > 0
+        self.limit, self.policy, self.horizons.collector.is_hurried = limit, policy, limit > 0
         is_shared = limit and self.roster.store.capabilities.is_in_memory
         share = max(limit // _PARTS, _HINTS_LEAST) if is_shared else self._hints_max
         self.roster.hints.bytes_max = min(self._hints_max, share)
         self.check_replicas()
 
     def check_replicas(self) -> None:
-        """Update whether a replica may have a partial cutoff that this node lacks."""
+        """Update whether a replica may have a partial horizon that this node lacks."""
         # Other engines have no limit themselves, but their replicas in memory may.
         may_be_limited = self.limit or not self.roster.store.capabilities.is_in_memory
         replica_sets = (
             self.table.replica_sets if may_be_limited and self.policy.startswith("volatile") else ()
         )
-        self.roster.store.may_lack_cutoffs = self._expected_until_s is not None or any(
+        self.roster.store.may_lack_horizons = self._expected_until_s is not None or any(
             not (peer.is_open and peer.is_read_whole)
             for replica_set in replica_sets
             if replica_set.is_replica
@@ -150,7 +150,7 @@ class EarlyCollection:
         roster = self.roster
         if any([replica_set.remote for replica_set in self.table.replica_sets]):
             self._expected_until_s = roster.turn.mono_s + roster.settings.down_after_s + _ROUND_S
-            roster.store.may_lack_cutoffs = True
+            roster.store.may_lack_horizons = True
 
     def tick(self) -> None:
         """Begin a round if there are too many tombstones."""
@@ -163,26 +163,26 @@ class EarlyCollection:
         _, garbage = self.measure()
         self._least = min(self._least, garbage)
         is_due = garbage > bound and (garbage > self._least + bound // 2 or now_s >= self._again_s)
-        if is_due and self.tombstones.may_begin and not self.horizon.collector.is_busy:
+        if is_due and self.tombstones.may_begin and not self.horizons.collector.is_busy:
             self._least, self._again_s = garbage, now_s + _AGAIN_S
             self._begin(may_leave_out=garbage > 2 * bound)
 
     def _begin(self, *, may_leave_out: bool) -> None:
         roster, store = self.roster, self.roster.store
         connected = [peer.name for peer in roster.peers.values() if peer.is_open]
-        cutoff_ms = self.clocks.slowest_ms(connected, roster.turn.now_ms, roster.turn.mono_s)
-        cutoff_ms -= _EXPIRY_MS if len(store.expiry_index) else 0
+        horizon_ms = self.clocks.slowest_ms(connected, roster.turn.now_ms, roster.turn.mono_s)
+        horizon_ms -= _EXPIRY_MS if len(store.expiry_index) else 0
         roster.coordinator.sender.send_all()
         garbage, hidden = slots_with_garbage(store), store.hidden
-        lent_ms = min([cutoff_ms, *[milliseconds(stamp) for _, stamp in hidden.records.values()]])
-        self._ask_about(garbage - hidden.slots, cutoff_ms, may_leave_out=may_leave_out)
+        lent_ms = min([horizon_ms, *[milliseconds(stamp) for _, stamp in hidden.records.values()]])
+        self._ask_about(garbage - hidden.slots, horizon_ms, may_leave_out=may_leave_out)
         self._ask_about(garbage & hidden.slots, lent_ms, may_leave_out=False)
 
-    def _ask_about(self, garbage: set[int], cutoff_ms: int, *, may_leave_out: bool) -> None:
+    def _ask_about(self, garbage: set[int], horizon_ms: int, *, may_leave_out: bool) -> None:
         for replica_set, slots in self._by_replica_set(garbage).items() if garbage else ():
-            question = self._question(replica_set, slots, cutoff_ms, may_leave_out=may_leave_out)
+            question = self._question(replica_set, slots, horizon_ms, may_leave_out=may_leave_out)
             if question is not None:
-                self._ask(question, cutoff_at(cutoff_ms))
+                self._ask(question, horizon_at(horizon_ms))
 
     def _by_replica_set(self, garbage: set[int]) -> dict[ReplicaSet, list[int]]:
         """Return those of some slots that this node is primary for, as a whole."""
@@ -197,7 +197,7 @@ class EarlyCollection:
         return {replica_set: slots for replica_set, slots in found.items() if slots}
 
     def _question(
-        self, replica_set: ReplicaSet, slots: list[int], cutoff_ms: int, *, may_leave_out: bool
+        self, replica_set: ReplicaSet, slots: list[int], horizon_ms: int, *, may_leave_out: bool
     ) -> Question | None:
         """Decide which replicas must agree. Return None if one of them cannot be asked."""
         replicas, mixes = list(replica_set.everywhere()), self.roster.replica.mixes_slots_with
@@ -218,8 +218,8 @@ class EarlyCollection:
             return None
         if is_majority and replica_set.is_guarded and len(needed) < len(replicas):
             self.overrule(replica_set)  # of a write that is kept later, new keys would count as deleted
-        cutoff = partial_cutoff(cutoff_ms, self.roster.node.id, MAJORITY if is_majority else MINORITY)
-        return Question(replica_set, replica_set.succession.term, slots, links, needed, cutoff)
+        horizon = partial_horizon(horizon_ms, self.roster.node.id, MAJORITY if is_majority else MINORITY)
+        return Question(replica_set, replica_set.succession.term, slots, links, needed, horizon)
 
     @property
     def _must_evict_unseen_keys(self) -> bool:
@@ -227,11 +227,11 @@ class EarlyCollection:
         is_full = sum(self.measure()) > self.limit + 2 * (self.limit // _PARTS)
         return is_full and self.policy.startswith("allkeys")
 
-    def _ask(self, question: Question, cutoff: int) -> None:
+    def _ask(self, question: Question, horizon: int) -> None:
         roster = self.roster
-        roster.keyspace.clock.observe(cutoff)
+        roster.keyspace.clock.observe(horizon)
         if not question.links:
-            self._decide(question, cutoff)
+            self._decide(question, horizon)
             return
         ours = roster.store.slot_digests(question.slots)
         self._awaited += len(question.links)
@@ -240,21 +240,21 @@ class EarlyCollection:
             self._expect_partial()
         for peer, link in question.links.items():
             if leaves_out:
-                self.horizon.announce(peer, question.partial_cutoff, [])
-            self.horizon.announce(peer, cutoff, [])
-            answered = partial(self._answered, question, cutoff, ours, peer)
+                self.horizons.announce(peer, question.partial_horizon, [])
+            self.horizons.announce(peer, horizon, [])
+            answered = partial(self._answered, question, horizon, ours, peer)
             roster.broadcasts.send(peer, AskMixedSlotDigests(question.slots), answered)
             link.flush()  # before further effects
 
-    def _answered(self, question: Question, cutoff: int, ours: list[int], peer: Peer, theirs: Any) -> None:
+    def _answered(self, question: Question, horizon: int, ours: list[int], peer: Peer, theirs: Any) -> None:
         self._awaited -= 1
         each = zip(question.slots, ours, theirs if isinstance(theirs, list) else (), strict=False)
         question.equal[peer] = {slot for slot, mine, other in each if mine == other}
         if len(question.equal) == len(question.links):
-            self._decide(question, cutoff)
+            self._decide(question, horizon)
 
-    def _decide(self, question: Question, cutoff: int) -> None:
-        """Plan the full cutoff for the slots that all replicas have, and the partial one for further ones."""
+    def _decide(self, question: Question, horizon: int) -> None:
+        """Plan the full horizon for the slots that all replicas have, and the partial one for others."""
         full = agreed = question.slots
         if question.equal:
             equal = question.equal
@@ -263,35 +263,35 @@ class EarlyCollection:
         if len(question.links) < len(list(question.replica_set.everywhere())):
             full = []
         rest = [] if full is agreed else sorted(set(agreed).difference(full))
-        steps = [(question, cutoff, full), (question, question.partial_cutoff, rest)]
+        steps = [(question, horizon, full), (question, question.partial_horizon, rest)]
         if not self._steps and agreed:
             self.roster.turn.soon(self._step)
         self._steps.extend([step for step in steps if step[2]])
 
     def _step(self) -> None:
         """Open the next slots."""
-        _, cutoff, left = self._steps[0]
+        _, horizon, left = self._steps[0]
         store, slots, looked = self.roster.store, list[int](), 0
         records, most = store.records, store.slots_to_collect(len(left))
         while len(slots) < most and looked < RECORDS_A_TURN:
             slots.append(left.pop())
             looked += len(records[slots[-1]]) + 1
-        if store.when_collectable(slots, cutoff, partial(self._collect, slots)):
+        if store.when_collectable(slots, horizon, partial(self._collect, slots)):
             self._collect(slots)
 
     def _collect(self, opened: list[int]) -> None:
-        """Give open slots their cutoff, and then tell the replicas.
+        """Give open slots their horizon, and then tell the replicas.
 
-        In this order, no count arrives with a base that a partial cutoff has deleted (`may_count_on`)."""
-        question, cutoff, left = self._steps[0]
-        is_valid, lent = question.is_valid, self.roster.store.hidden.slots if is_partial(cutoff) else ()
+        In this order, no count arrives with a base that a partial horizon has deleted (`may_count_on`)."""
+        question, horizon, left = self._steps[0]
+        is_valid, lent = question.is_valid, self.roster.store.hidden.slots if is_partial(horizon) else ()
         slots = [slot for slot in opened if slot not in lent]
         if is_valid and slots:
-            self.horizon.collector.collect(slots, cutoff)
+            self.horizons.collector.collect(slots, horizon)
             self.roster.coordinator.sender.send_all()
             for peer, equal in question.equal.items():
                 if peer.link is question.links[peer]:
-                    self.horizon.announce(peer, cutoff, list(filter(equal.__contains__, slots)))
+                    self.horizons.announce(peer, horizon, list(filter(equal.__contains__, slots)))
         if not (left and is_valid):
             self._steps.popleft()
         if self._steps:

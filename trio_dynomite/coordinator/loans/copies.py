@@ -200,7 +200,7 @@ class Copies:
     """Keys in which a request has met something expired. They are borrowed again, so that their lenders
     report that before any later event."""
     _unsure: set[bytes] = field(factory=set)
-    """Keys whose lenders may lack cutoffs."""
+    """Keys whose lenders may lack GC horizons."""
     _executor: Noting = field(init=False)
     _keyspace: Borrowed = field(init=False)
     _store: MemoryStore = field(init=False)
@@ -232,10 +232,10 @@ class Copies:
             self._drop(key)
             if copy.record:
                 store.set(slot, key, unpack_record(decode_body(copy.record)))
-        store.floors[slot] = max(store.floors[slot], unpack(copy.floor))
-        store.set_cutoff(slot, max(store.cutoffs[slot], unpack(copy.cutoff)))
+        store.flush_stamps[slot] = max(store.flush_stamps[slot], unpack(copy.flush_stamp))
+        store.set_horizon(slot, max(store.horizons[slot], unpack(copy.horizon)))
         (self.inherited.add if copy.is_inherited else self.inherited.discard)(key)
-        (self._unsure.add if copy.may_lack_cutoffs else self._unsure.discard)(key)
+        (self._unsure.add if copy.may_lack_horizons else self._unsure.discard)(key)
         if copy.uses is not None:
             self._keyspace.uses[key] = copy.uses[0], self._keyspace.now_ms - 1000 * copy.uses[1]
         for body in copy.changes:
@@ -315,7 +315,7 @@ class Copies:
         keyspace.wants_events, keyspace.event_classes = own.wants_events, own.event_classes
         keyspace.effects = effects = list[Any]()
         self._executor.run = run = Run()
-        self._store.may_lack_cutoffs = bool(self._unsure)
+        self._store.may_lack_horizons = bool(self._unsure)
         self._store.on_new = partial(own.event, "new") if "n" in own.event_classes else None
         own.scripts.tried.clear()
         undo = Undo(keyspace)

@@ -130,14 +130,14 @@ class Lender:
         is_kept = kept != 0 and (kept == now or bool(changes))
         return Copy(
             None if is_kept else b"" if record is ABSENT else encode_body(pack_record(record)),
-            pack(store.floors[slot]),
-            pack(store.cutoffs[slot]),
+            pack(store.flush_stamps[slot]),
+            pack(store.horizons[slot]),
             is_inherited=record[VALUE] is not None and record[STAMP] >> NODE_BITS <= inherited_until,
             is_awaited=key in store.watched.awaited,
             changes=changes,
             digest=now if changes else 0,
             uses=None if keyspace.accesses is None else (keyspace.frequency(key), keyspace.idle_s(key)),
-            may_lack_cutoffs=store.may_lack_cutoffs,
+            may_lack_horizons=store.may_lack_horizons,
         )
 
     def _may_get_late_writes(self, replica_set: ReplicaSet) -> bool:

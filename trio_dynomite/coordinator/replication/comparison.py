@@ -20,7 +20,7 @@ from attrs import define, field
 from trio_dynomite.cluster.links.link import LATE, LENT, UNREADABLE, Link
 from trio_dynomite.cluster.links.packed import encode_effects
 from trio_dynomite.cluster.liveness.peer import Peer
-from trio_dynomite.cluster.recovery.horizon import Horizon
+from trio_dynomite.cluster.recovery.horizon import Horizons
 from trio_dynomite.cluster.replication.batch import Batch, Waiter
 from trio_dynomite.cluster.replication.pull import Pull
 from trio_dynomite.data.effect import Flat, as_partial
@@ -50,7 +50,7 @@ class Comparing:
     """What the comparisons of one node work with."""
 
     replica: Replica
-    horizon: Horizon
+    horizons: Horizons
     load: Load
     deadlines: Deadlines
     turn: Turn
@@ -210,9 +210,9 @@ class Comparison:
                 self._fail(f"{self.level.name}: {peer.name} went away during a repair")
                 return
             keys, keyspace = list(dict.fromkeys(self.keys)), self.comparing.replica.keyspace
-            cutoffs = self.comparing.horizon.cutoffs_of(peer.name, map(keyspace.store.slot_of, keys), {})
+            horizons = self.comparing.horizons.horizons_of(peer.name, map(keyspace.store.slot_of, keys), {})
             is_urgent = peer.node.datacenter != self.comparing.replica.node.datacenter
-            Pull(keyspace, peer.link.fetch, keys, self._pulled, cutoffs, is_urgent).ask_for(len(keys))
+            Pull(keyspace, peer.link.fetch, keys, self._pulled, horizons, is_urgent).ask_for(len(keys))
 
     def _agreed(self) -> None:
         """Answer: all replicas are equal. If the reply is outdated, read and compare again."""

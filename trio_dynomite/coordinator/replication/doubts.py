@@ -53,7 +53,7 @@ from trio_dynomite.coordinator.replication.withdrawal import Withdrawal
 from trio_dynomite.coordinator.routing.joint_quorum import lacking_for_quorum
 from trio_dynomite.data.effect import FLUSH, Flat, selected, unpack_record
 from trio_dynomite.data.record import STAMP, VALUE, tombstone
-from trio_dynomite.data.stamp import is_cutoff
+from trio_dynomite.data.stamp import is_horizon
 from trio_dynomite.protocol.calls import AskVerdict, Confirm, KeepWrites, NodeCall, Verdict
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.protocol.messages import Lack
@@ -459,8 +459,8 @@ class Doubts:
             store.written += slots
         for effects in copies:
             known = selected(effects, lambda one: one[2] in slots and _is_known(one))
-            # With a lower cutoff, old records would count as deleted, since they are unknown here now.
-            self.roster.replica.merge_records(known, {slot: store.cutoffs[slot] for slot in slots.values()})
+            # With a lower horizon, old records would count as deleted, since they are unknown here now.
+            self.roster.replica.merge_records(known, {slot: store.horizons[slot] for slot in slots.values()})
         self.syncs.start_over()  # these copies may lack later writes, which other replicas had sent
         # A withdrawn count may exist elsewhere. Its sequence must not be given to another total.
         keyspace.origin = keyspace.clock.next()
@@ -492,4 +492,4 @@ def _is_known(effect: Flat) -> bool:
     if effect[4][VALUE] is not None:  # without decoding a body
         return True
     record = unpack_record(effect[4])
-    return record != tombstone(record[STAMP]) or not is_cutoff(record[STAMP])
+    return record != tombstone(record[STAMP]) or not is_horizon(record[STAMP])

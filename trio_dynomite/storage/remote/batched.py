@@ -14,8 +14,8 @@ from trio_dynomite.storage.remote.driver import Bundle, Change, FullError, Reply
 from trio_dynomite.storage.remote.unwritten import Unwritten
 from trio_dynomite.storage.servers.pipe import LOST
 
-UNSETTLED, FLOOR, _TRIAL = b"U", b"F", b"T"
-"""Names of notes. That of a floor goes on with its slots."""
+UNSETTLED, FLUSH_STAMP, _TRIAL = b"U", b"F", b"T"
+"""Names of notes. That of a flush timestamp goes on with its slots."""
 UNANSWERED_MAX = 16 << 20
 """With more bytes of unanswered writes, writers wait: the node keeps several copies of them."""
 _ELEMENT_BYTES = 100
@@ -63,8 +63,8 @@ class BatchedStore(BatchedReader):
             self._keep_back(self._take_notes([*self._notes]))
             return
         # Slots are wiped without waiting, and a crash must not leave a part of a flush.
-        if self._notes and (floors := [name for name in self._notes if name.startswith(FLOOR)]):
-            self._write_notes(self._take_notes(floors), self._new_commit(0))
+        if self._notes and (flush_stamps := [name for name in self._notes if name.startswith(FLUSH_STAMP)]):
+            self._write_notes(self._take_notes(flush_stamps), self._new_commit(0))
         if self._must_wait:
             self._delayed = self._delayed or self._new_commit(1)
             self.cache.end_turn()

@@ -92,12 +92,12 @@ class BatchedReader(RemoteStore):
             self.ask(check, self.room.note_evictions, lambda _: RemoteStore._found(self, key, found))
 
     def _found_strings(self, keys: list[bytes], strings: dict[bytes, Record | None]) -> None:
-        floors = self.floors
+        flush_stamps = self.flush_stamps
         self.observe(max([newest(record) for record in strings.values() if record is not None], default=0))
         for key in keys:
             if not self.cache.has(key):  # a flush may have added it
                 record = strings.get(key)
-                if key not in strings or cut(record, floors[self.slot_of(key)]) is not record:
+                if key not in strings or cut(record, flush_stamps[self.slot_of(key)]) is not record:
                     self._read(key)
                     continue
                 self._keep_string(key, record)

@@ -322,7 +322,7 @@ class ListingDriver(CalendarDriver, Protocol):
         """Return the request that deletes all keys of a slot."""
 
     def note(self, name: bytes, value: bytes) -> bytes:
-        """Return the request that stores a named value beside the keys, such as floors and cutoffs."""
+        """Return the request that stores a named value beside the keys, such as a GC horizon."""
 
     def notes(self) -> bytes:
         """Return the request for all such values."""

@@ -194,8 +194,8 @@ class NativeListedStore(BodiesInCore, ListedStore):
 
     def flush(self, first: int, last: int, stamp: int) -> None:
         """As in `Store`."""
-        for slot, floor in enumerate(self.floors[first : last + 1], first):
-            for key in self.cache.in_core.cut(slot, stamp) if stamp > floor else ():
+        for slot, flush_stamp in enumerate(self.flush_stamps[first : last + 1], first):
+            for key in self.cache.in_core.cut(slot, stamp) if stamp > flush_stamp else ():
                 self.cache.find(key)
         super().flush(first, last, stamp)
 

@@ -20,7 +20,7 @@ from trio_dynomite.data.stamp import milliseconds, pack, unpack
 from trio_dynomite.model import ENGINES, Capabilities
 from trio_dynomite.storage.contract import SLOTS, SLOTS_OPEN, hash_of
 from trio_dynomite.storage.metadata import Item
-from trio_dynomite.storage.remote.batched import FLOOR, UNSETTLED, BatchedStore
+from trio_dynomite.storage.remote.batched import FLUSH_STAMP, UNSETTLED, BatchedStore
 from trio_dynomite.storage.remote.cache import Entry
 from trio_dynomite.storage.remote.calendar import ServerCalendar
 from trio_dynomite.storage.remote.driver import WITNESS, Head, Reply, Was
@@ -28,7 +28,7 @@ from trio_dynomite.storage.remote.slots import NO_KEYS, ListedSlot, Look, counte
 from trio_dynomite.storage.store import Store
 
 _METADATA = {Item.IDENTITY: b"I", Item.MEMBERS: b"N", Item.LIBRARIES: b"L", Item.UNSETTLED: UNSETTLED}
-_CUTOFF = b"C"
+_HORIZON = b"C"
 _SERVER_RUN = b"S"
 PARTITIONER = b"P"
 SKEW_MS = 5000
@@ -119,15 +119,15 @@ class ListedStore(BatchedStore):
         self.start = self.start.on_server(int(notes.get(WITNESS, 0)), has_restarted=has_restarted)
         if self.room is not None:
             self.room.witness.value = int(notes.get(WITNESS, 0))
-        # Cutoffs that were written after another program's flush would make the lost keys look deleted.
+        # GC horizons that were written after another program's flush would make the lost keys look deleted.
         was_flushed = self.start.may_lack_writes and not self.metadata.identity
         for name, value in notes.items():
-            if name[:1] == _CUTOFF and not was_flushed:
-                Store.set_cutoff(self, int.from_bytes(name[1:]), unpack(value))
-            elif name[:1] == FLOOR:
+            if name[:1] == _HORIZON and not was_flushed:
+                Store.set_horizon(self, int.from_bytes(name[1:]), unpack(value))
+            elif name[:1] == FLUSH_STAMP:
                 for slot in range(int.from_bytes(name[1:3]), int.from_bytes(name[3:]) + 1):
-                    self.floors[slot] = max(self.floors[slot], unpack(value))
-        for slot, pair in enumerate(zip(self.floors, self.cutoffs, strict=True)):
+                    self.flush_stamps[slot] = max(self.flush_stamps[slot], unpack(value))
+        for slot, pair in enumerate(zip(self.flush_stamps, self.horizons, strict=True)):
             self.absent_at[slot] = max(pair)
         self.expiry_index.begin()
         self._count_from(0, then)
@@ -153,9 +153,9 @@ class ListedStore(BatchedStore):
         """Take the heads of a slot."""
         self._add(slot, heads)
         self.expiry_index.send()
-        floor = self.floors[slot]
-        if floor and any(head.reset <= floor for head in heads.values()):
-            self._rebuild(slot, floor)
+        flush_stamp = self.flush_stamps[slot]
+        if flush_stamp and any(head.reset <= flush_stamp for head in heads.values()):
+            self._rebuild(slot, flush_stamp)
         if slot + 1 == SLOTS:
             self.is_restored = self.knows_any
             self.newest = max(self.newest, *self.absent_at)
@@ -169,7 +169,7 @@ class ListedStore(BatchedStore):
         self._authors.update([head.author for head in islice(heads.values(), 1)])
         for key, head in heads.items():
             if key >= MARK:
-                is_live = head.kind is not None and head.newest >= self.floors[slot]
+                is_live = head.kind is not None and head.newest >= self.flush_stamps[slot]
                 self.note_marked(slot, key, head.newest, has_value=is_live)
             self.sums[slot] += hash_of(key) * head.digest
             self.dead[slot] += head.kind is None
@@ -203,23 +203,23 @@ class ListedStore(BatchedStore):
         self.look(slots, then, is_full=is_full)
         return False
 
-    def when_collectable(self, slots: Sequence[int], cutoff: int, then: Callable[[], None]) -> bool:
+    def when_collectable(self, slots: Sequence[int], horizon: int, then: Callable[[], None]) -> bool:
         """As in `Store`. Reading the other records would count as their use, and displace the cache."""
         if self.is_open(slots):
             return True
-        self.look(slots, then, is_full=False, cutoff=cutoff)
+        self.look(slots, then, is_full=False, horizon=horizon)
         return False
 
     def slots_to_collect(self, most: int) -> int:
         """As in `Store`."""
         return min(most, _SLOTS_COLLECTED)
 
-    def walk_garbage(self, slot: int, cutoff: int) -> Iterable[tuple[bytes, Record]]:
+    def walk_garbage(self, slot: int, horizon: int) -> Iterable[tuple[bytes, Record]]:
         """As in `Store`."""
-        return self.found(slot, self._with_garbage(slot, cutoff))
+        return self.found(slot, self._with_garbage(slot, horizon))
 
-    def _with_garbage(self, slot: int, cutoff: int) -> list[bytes]:
-        until_ms, heads = milliseconds(cutoff), self.heads(slot).items()
+    def _with_garbage(self, slot: int, horizon: int) -> list[bytes]:
+        until_ms, heads = milliseconds(horizon), self.heads(slot).items()
         return [
             key for key, one in heads if one.kind is None or one.has_dead or 0 < one.expires_ms <= until_ms
         ]
@@ -228,9 +228,11 @@ class ListedStore(BatchedStore):
         """As in `Store`."""
         return min(most, SLOTS_OPEN)
 
-    def look(self, slots: Iterable[int], then: Callable[[], None], *, is_full: bool, cutoff: int = 0) -> None:
+    def look(
+        self, slots: Iterable[int], then: Callable[[], None], *, is_full: bool, horizon: int = 0
+    ) -> None:
         """Call `then` in a later turn, when these slots can be read."""
-        look = Look(list(slots), then, is_full, cutoff)
+        look = Look(list(slots), then, is_full, horizon)
         for slot in look.slots:
             records = self.records[slot]
             records.users += 1
@@ -267,7 +269,7 @@ class ListedStore(BatchedStore):
 
     def _listed(self, slot: int, heads: dict[bytes, Head]) -> None:
         self._note_unsent()
-        self.records[slot].listed(heads, self.floors[slot])
+        self.records[slot].listed(heads, self.flush_stamps[slot])
         for look in self._waiting.pop(slot):
             look.left -= 1
             if not look.left:
@@ -275,8 +277,8 @@ class ListedStore(BatchedStore):
 
     def _ready(self, look: Look) -> None:
         """Check whether the records are there, too: all listings have arrived."""
-        if look.is_full or look.cutoff:
-            needed = self.heads if look.is_full else partial(self._with_garbage, cutoff=look.cutoff)
+        if look.is_full or look.horizon:
+            needed = self.heads if look.is_full else partial(self._with_garbage, horizon=look.horizon)
             keys = [key for slot in look.slots for key in needed(slot)]
             fresh = [key for key in keys if key not in look.pinned and self.cache.has(key)]
             self.pin(fresh)
@@ -319,7 +321,7 @@ class ListedStore(BatchedStore):
         """As in `RemoteStore`. An evicted key is forgotten, so that it is copied from other replicas."""
         head: Head = entry.vanished
         slot, left, entry.vanished = self.slot_of(key), entry.record, None
-        if head.newest < self.floors[slot]:  # it is not counted any more
+        if head.newest < self.flush_stamps[slot]:  # it is not counted any more
             return
         entry.record, entry.held = (head.reset, b"", 0, head.expires_ms, None), None  # as it is counted
         self.set(slot, key, left or tombstone(head.newest), head.digest)
@@ -375,7 +377,7 @@ class ListedStore(BatchedStore):
         """Count the records that were overwritten without reading."""
         for key, stamp, digest_, is_dead, expires_ms in before:
             slot = self.slot_of(key)
-            if stamp >= self.floors[slot]:  # else it was not counted any more
+            if stamp >= self.flush_stamps[slot]:  # else it was not counted any more
                 self.records[slot].size -= 1
                 self.sums[slot] -= hash_of(key) * digest_
                 self.dead[slot] -= is_dead
@@ -401,10 +403,10 @@ class ListedStore(BatchedStore):
 
     # What is written beside the records
 
-    def set_cutoff(self, slot: int, cutoff: int) -> None:
+    def set_horizon(self, slot: int, horizon: int) -> None:
         """As in `Store`; stored ahead of the removals, it would make deleted keys valid after a crash."""
-        super().set_cutoff(slot, cutoff)
-        self._bound_notes[_CUTOFF + slot.to_bytes(2)] = lambda: pack(self.cutoffs[slot])
+        super().set_horizon(slot, horizon)
+        self._bound_notes[_HORIZON + slot.to_bytes(2)] = lambda: pack(self.horizons[slot])
 
     def _write_metadata(self, item: Item) -> None:
         if item is Item.UNSETTLED:
@@ -423,14 +425,15 @@ class ListedStore(BatchedStore):
     def flush(self, first: int, last: int, stamp: int) -> None:
         """As in `Store`; the server keeps it, too."""
         super().flush(first, last, stamp)
-        floor = min(self.floors[first : last + 1])  # not lower, should an older flush have come late
-        self._notes[FLOOR + first.to_bytes(2) + last.to_bytes(2)] = pack(floor)
+        # Not lower, should an older flush have come late.
+        flush_stamp = min(self.flush_stamps[first : last + 1])
+        self._notes[FLUSH_STAMP + first.to_bytes(2) + last.to_bytes(2)] = pack(flush_stamp)
 
     def is_unstored(self, keys: Sequence[bytes]) -> bool:
         """As in `Store`."""
         if not self.health.has_unstored:
             return False
-        has_flush = any([name.startswith(FLOOR) for name in (*self._notes, *self.unwritten.notes)])
+        has_flush = any([name.startswith(FLUSH_STAMP) for name in (*self._notes, *self.unwritten.notes)])
         return has_flush or self._has_unsent(keys)
 
     def _has_unsent(self, keys: Sequence[bytes]) -> bool:
@@ -447,7 +450,7 @@ class ListedStore(BatchedStore):
             self._advance_witness()
         return super()._take_notes(names)
 
-    def _rebuild(self, slot: int, floor: int) -> None:
+    def _rebuild(self, slot: int, flush_stamp: int) -> None:
         self.sums[slot] = self.dead[slot] = self.dated[slot] = self.dates[slot] = 0
         if self.records[slot].size:
             self.look([slot], lambda: self._delete_flushed(slot), is_full=False)
@@ -455,7 +458,7 @@ class ListedStore(BatchedStore):
     def _delete_flushed(self, slot: int) -> None:
         """Delete on the server what is older than the last flush, and count the rest."""
         records = self.records[slot]
-        records.set_aside(self.floors[slot])
+        records.set_aside(self.flush_stamps[slot])
         flushed, records.flushed = records.flushed.difference(records.heads or ()), NO_KEYS
         for key in flushed:
             self.expiry_index.discard(key)
@@ -486,7 +489,7 @@ class ListedStore(BatchedStore):
         super()._accepted()
         for slot in list(self._unwiped):
             self.records[slot].size += 1  # so that it is looked at; it is counted then
-            self._rebuild(slot, self.floors[slot])
+            self._rebuild(slot, self.flush_stamps[slot])
 
     def _rewrite(self, slot: int) -> None:
         """Write what the flush has left of records that are partly older."""

@@ -83,20 +83,20 @@ class ListedSlot(CachedSlot):
         else:
             self.heads[key] = head_of(record)
 
-    def listed(self, heads: dict[bytes, Head], floor: int) -> None:
+    def listed(self, heads: dict[bytes, Head], flush_stamp: int) -> None:
         """Take the listing."""
         changes, self.changes = self.changes or {}, None
         heads.update({key: head for key, head in changes.items() if head is not None})
         for key in [key for key, head in changes.items() if head is None]:
             heads.pop(key, None)
         self.heads = heads
-        if floor:
-            self.set_aside(floor)
+        if flush_stamp:
+            self.set_aside(flush_stamp)
 
-    def set_aside(self, floor: int) -> None:
+    def set_aside(self, flush_stamp: int) -> None:
         """Move the keys that a flush has deleted from the listing to `flushed`."""
         heads = self.heads or {}
-        older = [key for key, head in heads.items() if head.newest < floor]
+        older = [key for key, head in heads.items() if head.newest < flush_stamp]
         self.flushed = self.flushed.union(older)
         for key in older:
             del heads[key]
@@ -119,8 +119,8 @@ class Look:
     then: Callable[[], None]
     is_full: bool
     """Whether it needs all records, too."""
-    cutoff: int = 0
-    """Otherwise, it needs those with garbage up to this cutoff, if there is one."""
+    horizon: int = 0
+    """Otherwise, it needs those with garbage up to this horizon, if there is one."""
     left: int = 0
     """Listings that have not arrived."""
     pinned: set[bytes] = field(factory=set)

@@ -212,7 +212,7 @@ class RemoteStore(Store):
         self.ask(self.driver.read(key), partial(self.driver.found, key), partial(self._found, key))
 
     def _found(self, key: bytes, found: Entry) -> None:
-        found.record = cut(found.record, self.floors[self.slot_of(key)])
+        found.record = cut(found.record, self.flush_stamps[self.slot_of(key)])
         if found.record is not None:
             self.observe(newest(found.record))
         entry = self.cache.find(key)
@@ -371,7 +371,7 @@ class RemoteStore(Store):
         """Delete everything older than `stamp`: first in the cache, then on the server."""
         for key, entry in self.cache.items():
             slot = self.slot_of(key)
-            if first <= slot <= last and stamp > self.floors[slot]:
+            if first <= slot <= last and stamp > self.flush_stamps[slot]:
                 before, entry.record = entry.record, cut(entry.record, stamp)
                 if entry.record is not before and key in self.cache.busy:
                     self.cache.changed(key, entry)
@@ -397,10 +397,10 @@ class RemoteStore(Store):
             self.cache.young[key] = own
 
 
-def cut(record: Record | None, floor: int) -> Record | None:
+def cut(record: Record | None, flush_stamp: int) -> Record | None:
     """Return what a flush has left of a record."""
-    if record is None or not floor or record[STAMP] > floor:
+    if record is None or not flush_stamp or record[STAMP] > flush_stamp:
         return record
-    flushed = tombstone(floor)
-    left = merge(record, flushed) if newest(record) >= floor else flushed
+    flushed = tombstone(flush_stamp)
+    left = merge(record, flushed) if newest(record) >= flush_stamp else flushed
     return None if left == flushed else left

@@ -43,7 +43,7 @@ class UnlistedStore(RemoteStore):
     _held: set[int] = field(factory=set)
     """The slots of which the server may have records."""
     _outdated: list[int] = field(factory=lambda: [0] * SLOTS)
-    """For each slot, when it last went or came back. Unlike a floor, this holds only for this server."""
+    """For each slot, when it last went or came back. Unlike a flush, this holds only for this server."""
 
     def __attrs_post_init__(self) -> None:
         super().__attrs_post_init__()
@@ -176,7 +176,7 @@ class UnlistedStore(RemoteStore):
         self._forget_all()
 
     def _forget_all(self) -> None:
-        everything = min(self.floors)
+        everything = min(self.flush_stamps)
         if everything > self._forgotten:
             self._forgotten = everything
             self.connection.send(self.driver.flush(), self._flushed)
@@ -185,7 +185,7 @@ class UnlistedStore(RemoteStore):
                     self.cache.changed(key, entry)
 
     def _flushed(self, reply: Reply) -> None:
-        """Ignore errors, since the floors have the same effect, and store the node's own items again."""
+        """Ignore errors, as flush timestamps have the same effect, and store the node's own items again."""
         if reply is not LOST and self.metadata.identity:
             self._write_metadata(Item.IDENTITY)
         if reply is not LOST and self.metadata.libraries:
@@ -193,7 +193,7 @@ class UnlistedStore(RemoteStore):
 
     def slot_digests(self, slots: list[int], *, is_mixed: bool = True) -> list[int]:
         """Return digests of the last flush: nothing else is known of whole slots."""
-        return digests_of([self.floors[slot] * SLOTS for slot in slots], is_mixed=is_mixed)
+        return digests_of([self.flush_stamps[slot] * SLOTS for slot in slots], is_mixed=is_mixed)
 
     def key_count(self, first: int, last: int) -> int:
         """Return 0: the number is unknown."""

@@ -31,7 +31,7 @@ _RECORDS_A_STEP, _SLOTS_A_STEP = 100, 256
 _STALL_S = 0.01
 
 Copy = tuple[int, int, int, list[tuple[bytes, Any]]]
-"""A slot, its floor and cutoff, and its packed records."""
+"""A slot, its flush timestamp and GC horizon, and its packed records."""
 
 
 @define(eq=False, kw_only=True)
@@ -89,7 +89,7 @@ class Copies(Series):
         def read() -> None:
             for slot in slots:
                 records = [(key, pack_record(record)) for key, record in store.walk(slot)]
-                copies.append((slot, store.floors[slot], store.cutoffs[slot], records))
+                copies.append((slot, store.flush_stamps[slot], store.horizons[slot], records))
             is_read.set()
 
         def begin() -> None:
@@ -103,11 +103,11 @@ class Copies(Series):
     def _write(self, target: RocksStore, copies: list[Copy]) -> None:
         if (free := free_bytes(self.folder)) < self.reserve:
             raise NoRoomError(f"{free} bytes are free, fewer than storage.reserve ({self.reserve})")
-        for slot, floor, cutoff, records in copies:
-            if floor:
-                target.flush(slot, slot, floor)
-            if cutoff:
-                target.set_cutoff(slot, cutoff)
+        for slot, flush_stamp, horizon, records in copies:
+            if flush_stamp:
+                target.flush(slot, slot, flush_stamp)
+            if horizon:
+                target.set_horizon(slot, horizon)
             for key, packed in records:
                 target.set(slot, key, unpack_record(packed))
         target.commit()

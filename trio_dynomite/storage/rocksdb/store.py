@@ -3,7 +3,7 @@
 Besides the records, the bodies, the journal, the tallies and the calendar, the database has these keys:
 
     "F", first slot, last slot (2 bytes each) → the timestamp of the newest flush of just those slots
-    "C", slot → its cutoff
+    "C", slot → its GC horizon
     "D" → empty; present if any name contains a database
     "H" → empty; present if any name is hidden
     "I" → the identity of the node that owns the data
@@ -12,8 +12,9 @@ Besides the records, the bodies, the journal, the tallies and the calendar, the 
     "P" → the members of its cluster
     "U" → the keys of its unsettled writes
 
-A start reads the journal, the tallies, the floors and the cutoffs, whatever the number of records. The data
-survives the end of the process in every case. `syncing.py` describes which writes survive a loss of power.
+A start reads the journal, the tallies, the flush timestamps and the GC horizons, whatever the number of
+records. The data survives the end of the process in every case. `syncing.py` describes which writes survive a
+loss of power.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
@@ -51,7 +52,7 @@ from trio_dynomite.storage.tombstones import has_garbage
 from trio_dynomite.storage.watched import Recounting
 from trio_dynomite.wording import quoted_text, reason_of
 
-_FLOORS, _CUTOFFS, _DATABASES, ORIGIN, _HIDDEN = b"F", b"C", b"D", b"M", b"H"
+_FLUSH_STAMPS, _HORIZONS, _DATABASES, ORIGIN, _HIDDEN = b"F", b"C", b"D", b"M", b"H"
 _METADATA = {Item.IDENTITY: b"I", Item.MEMBERS: b"P", Item.LIBRARIES: b"L", Item.UNSETTLED: b"U"}
 FORMAT = 4
 _LOOK_EVERY_S = 0.5
@@ -99,8 +100,8 @@ class RocksStore(Store):
     _book: Book = field(init=False)
     _calendar: DiskExpiryIndex = field(init=False)
     _journal: Journal = field(init=False)
-    _floor_area: Area = field(init=False)
-    _cutoff_area: Area = field(init=False)
+    _flush_stamp_area: Area = field(init=False)
+    _horizon_area: Area = field(init=False)
 
     def __attrs_post_init__(self) -> None:
         super().__attrs_post_init__()
@@ -115,12 +116,12 @@ class RocksStore(Store):
         self._journal = self._book.journal
         self.short_sums = self._journal.short_sums
         self._journal.counted = self.records = [Slot(self._book, slot) for slot in range(SLOTS)]
-        self._floor_area = self.disk.area(_FLOORS)
-        for key, stamp in self._floor_area.walk():
-            self._raise_floors(int.from_bytes(key[1:3]), int.from_bytes(key[3:5]), unpack(stamp))
-        self._cutoff_area = self.disk.area(_CUTOFFS)
-        for key, stamp in self._cutoff_area.walk():
-            super().set_cutoff(int.from_bytes(key[1:]), unpack(stamp))
+        self._flush_stamp_area = self.disk.area(_FLUSH_STAMPS)
+        for key, stamp in self._flush_stamp_area.walk():
+            self._raise_flush_stamps(int.from_bytes(key[1:3]), int.from_bytes(key[3:5]), unpack(stamp))
+        self._horizon_area = self.disk.area(_HORIZONS)
+        for key, stamp in self._horizon_area.walk():
+            super().set_horizon(int.from_bytes(key[1:]), unpack(stamp))
         self._is_numbered = self._has_numbered = self.disk.area(_DATABASES).get(_DATABASES) is not None
         self._journal.load()
         self._book.tallies.load(self.filled(range(SLOTS)) if self._is_numbered else [])
@@ -187,13 +188,13 @@ class RocksStore(Store):
         for first, end in runs if is_full and self._book.next_number > 1 else ():
             yield Range(bodies_of(first), bodies_of(end), KEYS_A_STEP)
 
-    def when_collectable(self, slots: Sequence[int], cutoff: int, then: Callable[[], None]) -> bool:
+    def when_collectable(self, slots: Sequence[int], horizon: int, then: Callable[[], None]) -> bool:
         """As in `Store`. Only slots with tombstones are read."""
         return self.when_open([slot for slot in slots if has_garbage(self, slot)], then)
 
-    def _raise_floors(self, first: int, last: int, stamp: int) -> None:
+    def _raise_flush_stamps(self, first: int, last: int, stamp: int) -> None:
         for slot in range(first, last + 1):
-            self.floors[slot] = self.absent_at[slot] = max(self.floors[slot], stamp)
+            self.flush_stamps[slot] = self.absent_at[slot] = max(self.flush_stamps[slot], stamp)
 
     def note_marked(self, slot: int, name: bytes, stamp: int, *, has_value: bool) -> None:
         """As in `Store`. The turn's commit also writes that the next start must look for hidden names."""
@@ -231,11 +232,11 @@ class RocksStore(Store):
         self._book.write()
         return self._book.recount is recount
 
-    def set_cutoff(self, slot: int, cutoff: int) -> None:
+    def set_horizon(self, slot: int, horizon: int) -> None:
         """As in `Store`. The turn's commit writes it."""
-        super().set_cutoff(slot, cutoff)
+        super().set_horizon(slot, horizon)
         self._journal.touch((slot,))
-        self._cutoff_area.put(_CUTOFFS + slot.to_bytes(2), pack(cutoff))
+        self._horizon_area.put(_HORIZONS + slot.to_bytes(2), pack(horizon))
 
     def _open_metadata(self) -> None:
         self.metadata.load({item: self.disk.area(key).get(key) or b"" for item, key in _METADATA.items()})
@@ -252,8 +253,8 @@ class RocksStore(Store):
         if may_wipe and any(records.size for records in slots):
             self._wipe(first, last)
         super().flush(first, last, stamp)
-        key = _FLOORS + first.to_bytes(2) + last.to_bytes(2)
-        self._floor_area.put(key, max(self._floor_area.get(key) or b"", pack(stamp)))
+        key = _FLUSH_STAMPS + first.to_bytes(2) + last.to_bytes(2)
+        self._flush_stamp_area.put(key, max(self._flush_stamp_area.get(key) or b"", pack(stamp)))
         self._commit()
 
     def _wipe(self, first: int, last: int) -> None:
@@ -269,9 +270,9 @@ class RocksStore(Store):
             records.size = records.volatile = 0
         self._journal.newests[first : last + 1] = [0] * len(slots)
 
-    def _rebuild(self, slot: int, floor: int) -> None:
+    def _rebuild(self, slot: int, flush_stamp: int) -> None:
         if self.records[slot].size:
-            super()._rebuild(slot, floor)
+            super()._rebuild(slot, flush_stamp)
         else:
             self.sums[slot] = self.dead[slot] = 0
             self.with_dead_cells.discard(slot)
@@ -345,7 +346,7 @@ class RocksStore(Store):
             return False
         self._book.write()
         names = [HEADS[self.slot_of(key)] + key for key in keys]
-        return bool(self._floor_area.pending) or not self._book.headers.pending.keys().isdisjoint(names)
+        return bool(self._flush_stamp_area.pending) or not self._book.headers.pending.keys().isdisjoint(names)
 
     def abandon_turn(self, error: UnreadableError) -> None:
         """As in `Store`."""

@@ -16,13 +16,13 @@ from trio_dynomite.commands.dump.dump import decode
 from trio_dynomite.coordinator.loans.messages import bodies_of
 from trio_dynomite.data.databases import journal_of
 from trio_dynomite.data.effect import PUT
-from trio_dynomite.data.stamp import NODE_BITS, cutoff_at
+from trio_dynomite.data.stamp import NODE_BITS, horizon_at
 from trio_dynomite.errors import MigrationError
 from trio_dynomite.membership.member import Member, encode_member
 from trio_dynomite.protocol.frames import encode_body
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.rocksdb.store import open_store
-from trio_dynomite.storage.tombstones import raise_cutoff
+from trio_dynomite.storage.tombstones import raise_horizon
 from trio_dynomite.topology.partitioner import make, redis_slot
 
 TOKEN, FAR = 1383429731, 3530913377
@@ -57,7 +57,7 @@ def late(ks: StoreKeyspace) -> None:
     ks.delete(b"collected")
     ks.set_at(b"{collected}set").remove([b"a"])
     ks.flush(redis_slot(b"flushed"), redis_slot(b"flushed"))
-    raise_cutoff(ks.store, redis_slot(b"collected"), ks.clock.next())
+    raise_horizon(ks.store, redis_slot(b"collected"), ks.clock.next())
 
 
 @pytest.mark.parametrize(("behind", "ahead"), [("node1", "node2"), ("node2", "node1")])
@@ -76,11 +76,13 @@ def test_an_older_backup_brings_no_deleted_key_back(tmp_path: Path, behind: str,
 @pytest.mark.parametrize(
     ("made", "is_copied"), [("19800101T000000.000Z", False), ("22990101T000000.000Z", True)]
 )
-def test_only_a_backup_from_after_a_cutoff_has_new_counters(
+def test_only_a_backup_from_after_a_gc_horizon_has_new_counters(
     tmp_path: Path, made: str, is_copied: bool
 ) -> None:
     back_up(tmp_path / "node1" / made, lambda ks: ks.count(b"counter", 5))
-    back_up(tmp_path / "node2", lambda ks: raise_cutoff(ks.store, redis_slot(b"counter"), cutoff_at(NOW + 9)))
+    back_up(
+        tmp_path / "node2", lambda ks: raise_horizon(ks.store, redis_slot(b"counter"), horizon_at(NOW + 9))
+    )
 
     assert ((0, b"counter") in read(tmp_path)) == is_copied
 
@@ -115,7 +117,7 @@ def test_backups_of_two_clusters_are_refused(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("kept", [{"founders": [1]}, {"peers_started_ms": {"wiped": 5}}])
-def test_cutoff_of_a_wiped_node_that_ran_alone_removes_no_key(
+def test_gc_horizon_of_a_wiped_node_that_ran_alone_removes_no_key(
     tmp_path: Path, kept: dict[str, object]
 ) -> None:
     def identify(name: str, facts: dict[str, object]) -> Callable[[StoreKeyspace], None]:
@@ -126,7 +128,7 @@ def test_cutoff_of_a_wiped_node_that_ran_alone_removes_no_key(
 
     def collect(ks: StoreKeyspace) -> None:
         ks.put(b"{key}alone", b"v")
-        raise_cutoff(ks.store, redis_slot(b"key"), ks.clock.next())
+        raise_horizon(ks.store, redis_slot(b"key"), ks.clock.next())
 
     back_up(tmp_path / "kept", lambda ks: ks.put(b"key", b"v"), identify("kept", kept))
     back_up(tmp_path / "wiped", identify("wiped", {"runs_ms": [0, 9]}), collect)
@@ -134,7 +136,7 @@ def test_cutoff_of_a_wiped_node_that_ran_alone_removes_no_key(
     assert read(tmp_path) == {(0, b"key"): b"v", (0, b"{key}alone"): b"v"}
 
 
-def test_each_part_of_a_divided_slot_has_the_cutoff_of_its_owner(tmp_path: Path) -> None:
+def test_each_part_of_a_divided_slot_has_the_gc_horizon_of_its_owner(tmp_path: Path) -> None:
     ring, tokens = make("murmur", ""), {"low": TOKEN, "high": FAR}
     members = [encode_member(Member.of(node(name, token), 0)) for name, token in tokens.items()]
     for later_ms, (name, keys) in enumerate([("low", LOW), ("high", HIGH)], 1):
@@ -145,13 +147,13 @@ def test_each_part_of_a_divided_slot_has_the_cutoff_of_its_owner(tmp_path: Path)
             ks.put(key, b"v")
         ks.delete(keys[0])
         ks.clock.advance(ks.now_ms + later_ms)
-        raise_cutoff(store, ring.slot(keys[0]), ks.clock.next())
+        raise_horizon(store, ring.slot(keys[0]), ks.clock.next())
         store.close()
 
     assert {key for _, key in read(tmp_path)} == {*LOW[1:], *HIGH[1:]}
 
 
-def test_cutoff_of_an_older_version_removes_no_key_of_the_other_part(tmp_path: Path) -> None:
+def test_gc_horizon_of_an_older_version_removes_no_key_of_the_other_part(tmp_path: Path) -> None:
     ring = make("murmur", "")
     for name, keys in [("low", LOW), ("high", HIGH)]:
         store = open_store(str(tmp_path / name), ring.slot, ring.fingerprint)
@@ -161,13 +163,13 @@ def test_cutoff_of_an_older_version_removes_no_key_of_the_other_part(tmp_path: P
         if keys is LOW:
             ks.delete(keys[0])
             ks.clock.advance(ks.now_ms + 1000)
-            raise_cutoff(store, ring.slot(keys[0]), ks.clock.next())
+            raise_horizon(store, ring.slot(keys[0]), ks.clock.next())
         store.close()
 
     assert {key for _, key in read(tmp_path)} == {*LOW[1:], *HIGH}
 
 
-def test_cutoff_of_an_older_version_counts_inside_its_range(tmp_path: Path) -> None:
+def test_gc_horizon_of_an_older_version_counts_inside_its_range(tmp_path: Path) -> None:
     ring = make("murmur", "")
     slot, names = ring.slot(LOW[0]), (b"k%d" % number for number in range(1_000_000))
     around = [next(key for key in names if ring.slot(key) == slot + step) for step in (-1, 1)]
@@ -179,7 +181,7 @@ def test_cutoff_of_an_older_version_counts_inside_its_range(tmp_path: Path) -> N
         if name == "ahead":
             ks.delete(LOW[0])
             ks.clock.advance(ks.now_ms + 1000)
-            raise_cutoff(store, slot, ks.clock.next())
+            raise_horizon(store, slot, ks.clock.next())
         store.close()
 
     assert {key for _, key in read(tmp_path)} == set(around)

@@ -29,6 +29,7 @@ def test_an_empty_node_learns_of_a_flush_in_few_steps(monkeypatch: pytest.Monkey
     simulation.run_for(3)
 
     assert (
-        simulation.nodes[second].coordinator.store.floors == simulation.nodes[first].coordinator.store.floors
+        simulation.nodes[second].coordinator.store.flush_stamps
+        == simulation.nodes[first].coordinator.store.flush_stamps
     )
     assert 0 < len(calls) < 100

@@ -72,11 +72,11 @@ def test_old_hints_of_a_former_owner_delete_no_key() -> None:
     assert not hints
 
 
-def test_tombstone_cutoffs_left_on_a_former_owner_by_an_older_version_drop_no_restored_key() -> None:
+def test_gc_horizons_left_on_a_former_owner_by_an_older_version_drop_no_restored_key() -> None:
     story = after_a_handoff()
     former, new = node(story, "a1"), node(story, "a2").coordinator
 
     for slot in new.roster.replica.own_slots():
-        former.turn(partial(former.coordinator.store.set_cutoff, slot, new.store.cutoffs[slot]))
+        former.turn(partial(former.coordinator.store.set_horizon, slot, new.store.horizons[slot]))
 
     story.then("wait 6; kill a2 b1; restore old b1; start b1; wait 5; expect-ready b1")

@@ -14,7 +14,7 @@ from trio_dynomite.cluster.replication.replica import Replica
 from trio_dynomite.config.settings import Repair
 from trio_dynomite.data.digests import SUM_MASK
 from trio_dynomite.data.effect import FIELDS
-from trio_dynomite.data.stamp import MAJORITY, cutoff_at, partial_cutoff
+from trio_dynomite.data.stamp import MAJORITY, horizon_at, partial_horizon
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.storage import store, tombstones, verify
@@ -92,19 +92,19 @@ def test_one_comparison_repairs_a_busy_slot(
 
 
 @pytest.mark.parametrize("lost", [KEYS, KEYS[::3]], ids=["all", "some"])
-def test_sync_of_a_large_slot_copies_its_parts_before_it_takes_the_tombstone_cutoff(
+def test_sync_of_a_large_slot_copies_its_parts_before_it_takes_the_gc_horizon(
     simulation: Simulation, monkeypatch: pytest.MonkeyPatch, lost: list[bytes]
 ) -> None:
     here, there = (node.coordinator for node in simulation.nodes.values())
-    slot, cutoff = here.store.slot_of(KEYS[0]), cutoff_at(here.turn.now_ms - 100)
-    there.repair.horizon.adopt(slot, cutoff)
+    slot, horizon = here.store.slot_of(KEYS[0]), horizon_at(here.turn.now_ms - 100)
+    there.repair.horizons.adopt(slot, horizon)
     for key in lost:
         here.store.forget(slot, key)
     pages, merge = list[tuple[int, int]](), Replica.merge_records
 
-    def merging(replica: Replica, effects: Any, cutoffs: Any) -> int:
-        pages.append((len(effects) // FIELDS, replica.store.cutoffs[slot]))
-        return merge(replica, effects, cutoffs)
+    def merging(replica: Replica, effects: Any, horizons: Any) -> int:
+        pages.append((len(effects) // FIELDS, replica.store.horizons[slot]))
+        return merge(replica, effects, horizons)
 
     monkeypatch.setattr(Replica, "merge_records", merging)
     here.cluster.syncs.copy_again(here.roster.peers[max(simulation.nodes)], [slot])
@@ -112,7 +112,7 @@ def test_sync_of_a_large_slot_copies_its_parts_before_it_takes_the_tombstone_cut
 
     assert dict(here.store.scan(slot)) == dict(there.store.scan(slot))
     assert all(size <= STEP and not own for size, own in pages)
-    assert here.store.cutoffs[slot] == cutoff
+    assert here.store.horizons[slot] == horizon
 
 
 @pytest.mark.parametrize("is_left_out", [False, True], ids=["restored", "left out"])
@@ -121,32 +121,32 @@ def test_an_outdated_copy_loses_its_deleted_keys_in_steps(
 ) -> None:
     here, there = (node.coordinator for node in simulation.nodes.values())
     slot, old_ms = here.store.slot_of(KEYS[0]), here.turn.now_ms - 100
-    cutoff = partial_cutoff(old_ms, there.node.id, MAJORITY) if is_left_out else cutoff_at(old_ms)
+    horizon = partial_horizon(old_ms, there.node.id, MAJORITY) if is_left_out else horizon_at(old_ms)
     deleted, sizes, merge = here.replica.records_of(KEYS[::2]), list[int](), Replica.merge_records
     for key in KEYS[::2]:
         there.store.forget(slot, key)
     for key in KEYS[::4]:
         here.store.forget(slot, key)
-    there.store.set_cutoff(slot, cutoff)
+    there.store.set_horizon(slot, horizon)
     here.own.data = here.own.data.outdated(set() if is_left_out else {slot})
 
-    def merging(replica: Replica, effects: Any, cutoffs: Any) -> int:
+    def merging(replica: Replica, effects: Any, horizons: Any) -> int:
         sizes.append(len(effects) // FIELDS)
         merge(replica, deleted)  # from another outdated replica
-        return merge(replica, effects, cutoffs)
+        return merge(replica, effects, horizons)
 
     monkeypatch.setattr(Replica, "merge_records", merging)
     here.cluster.syncs.copy_again(here.roster.peers[max(simulation.nodes)], [slot])
     simulation.run_for(2.0)
 
     assert set(here.store.records[slot]) == set(KEYS[1::2])
-    assert (here.store.cutoffs[slot], here.store.early_cutoffs) == (cutoff, {})
+    assert (here.store.horizons[slot], here.store.early_horizons) == (horizon, {})
     assert max(sizes) <= STEP
 
 
 @pytest.mark.usefixtures("simulation")
 @pytest.mark.parametrize("has_parts", [True, False], ids=["in parts", "in one turn"])
-def test_outdated_copy_keeps_live_keys_if_the_tombstone_cutoffs_of_peers_differ(has_parts: bool) -> None:
+def test_outdated_copy_keeps_live_keys_if_the_gc_horizons_of_peers_differ(has_parts: bool) -> None:
     simulation = Simulation(layout([1, 1, 1], repair=Repair(interval=0)), seed=1)
     simulation.start()
     write(simulation, b"MSET", *[word for key in KEYS for word in (key, b"v")])
@@ -156,7 +156,7 @@ def test_outdated_copy_keeps_live_keys_if_the_tombstone_cutoffs_of_peers_differ(
     for there, age_ms in ((newer, 100), (older, 200)):
         for key in KEYS[::2]:
             there.store.forget(slot, key)
-        there.store.set_cutoff(slot, cutoff_at(here.turn.now_ms - age_ms))
+        there.store.set_horizon(slot, horizon_at(here.turn.now_ms - age_ms))
     here.own.data = here.own.data.outdated({slot})
     if not has_parts:
         older.roster.peers[here.node.name].flags &= ~Ability.PARTS
@@ -188,7 +188,7 @@ def test_former_owner_deletes_a_large_slot_in_steps(
     former.replica.merge_records(owner.replica.records_of(KEYS))
     owner.store.forget(slot, KEYS[0])
     if is_collected:
-        owner.store.set_cutoff(slot, cutoff_at(owner.turn.now_ms - 100))
+        owner.store.set_horizon(slot, horizon_at(owner.turn.now_ms - 100))
 
     left = [len(KEYS)]
     while left[-1] and len(left) < 1500:
@@ -226,9 +226,9 @@ def test_tombstones_go_in_steps_and_newer_writes_stay(simulation: Simulation) ->
     write(simulation, b"DEL", *KEYS[1:])
     simulation.run_for(1.0)
     coordinator = simulation.nodes[min(simulation.nodes)].coordinator
-    slot, collection = coordinator.store.slot_of(KEYS[0]), coordinator.cluster.horizon.collector
+    slot, collection = coordinator.store.slot_of(KEYS[0]), coordinator.cluster.horizons.collector
 
-    coordinator.cluster.horizon.adopt(slot, cutoff_at(coordinator.turn.now_ms - 100))
+    coordinator.cluster.horizons.adopt(slot, horizon_at(coordinator.turn.now_ms - 100))
     collection.work()
     assert 0 < collection.collected <= STEP
     write(simulation, b"MSET", *[word for key in KEYS[-STEP:] for word in (key, b"new")])
@@ -256,8 +256,8 @@ def test_the_verifier_ends_on_a_slot_that_changes_at_every_step(simulation: Simu
         write(simulation, *request.replace(b"$", KEYS[len(ends) * 37 % len(KEYS)]).split())
         simulation.run_for(0.1)
         if not len(ends) % 15:
-            cutoff = cutoff_at(coordinator.turn.now_ms - 500)
-            node.turn(partial(coordinator.repair.horizon.collector.collect, [slot], cutoff))
+            horizon = horizon_at(coordinator.turn.now_ms - 500)
+            node.turn(partial(coordinator.repair.horizons.collector.collect, [slot], horizon))
 
     assert check.is_right == (not drift)
     assert len(ends) < 50 * (1 + drift)  # a second recount only confirms a drift

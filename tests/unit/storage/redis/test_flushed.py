@@ -103,14 +103,14 @@ def test_external_flushdb_is_detected_although_the_store_writes_a_new_identity(w
     wire.ask_anew("PING")
 
 
-def test_tombstone_cutoffs_stored_after_an_external_flush_are_ignored(wire: SyncConnection) -> None:
+def test_gc_horizons_stored_after_an_external_flush_are_ignored(wire: SyncConnection) -> None:
     store = begun(wire)
-    store.set_cutoff(0, 1 << 60)
+    store.set_horizon(0, 1 << 60)
     store.commit()
     wire.pump()
 
-    assert begun(wire).cutoffs[0], "older versions store no identity"
-    assert not begun(wire, may_lack_writes=True).cutoffs[0]
+    assert begun(wire).horizons[0], "older versions store no identity"
+    assert not begun(wire, may_lack_writes=True).horizons[0]
 
 
 def test_evicted_flush_marker_delays_the_reconnect_until_redis_has_free_memory() -> None:

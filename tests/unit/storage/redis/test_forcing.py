@@ -52,7 +52,7 @@ def test_full_redis_still_stores_deletes_and_flushes(wire: SyncConnection, kind:
         node.flush()
         assert not node.store.health.has_unstored
         assert wire.ask("KEYS", "*") == [NOTES]
-        assert wire.ask("HVALS", NOTES) == [pack(node.store.floors[0])]
+        assert wire.ask("HVALS", NOTES) == [pack(node.store.flush_stamps[0])]
 
 
 @pytest.mark.parametrize("kind", KINDS)

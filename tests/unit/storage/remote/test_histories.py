@@ -85,10 +85,10 @@ class History(Node):
 
     def list_a_slot(self):
         slot = redis_slot(self.rng.choice(KEYS))
-        floor = self.store.floors[slot]
+        flush_stamp = self.store.flush_stamps[slot]
 
         def compare():
-            if self.store.floors[slot] == floor:  # else it may show the time before the flush
+            if self.store.flush_stamps[slot] == flush_stamp:  # else it may show the time before the flush
                 assert dict(self.store.digests(slot)) == dict(self.like.store.digests(slot))
 
         self.store.look([slot], compare, is_full=True)

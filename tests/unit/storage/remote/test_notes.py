@@ -4,12 +4,12 @@ import pytest
 
 from tests.unit.storage.remote.server import KEY, SLOT, STAMP, TICK, at_server, connected, fetch, put
 from tests.unit.storage.remote.test_refusals import full, recover
-from trio_dynomite.data.stamp import cutoff_at
+from trio_dynomite.data.stamp import horizon_at
 from trio_dynomite.storage.contract import SLOTS
 
 pytestmark = pytest.mark.slow
 
-CUTOFF = b"C" + SLOT.to_bytes(2)
+HORIZON = b"C" + SLOT.to_bytes(2)
 
 
 def delayed():
@@ -46,32 +46,32 @@ def test_flush_timestamp_is_stored_before_the_keys_of_a_slot_are_deleted() -> No
 
 @pytest.mark.parametrize("has_core", [False, True])
 @pytest.mark.parametrize("count", [1, 3, 7])
-def test_tombstone_cutoff_is_stored_with_the_last_writes_of_its_commit(count: int, has_core: bool) -> None:
+def test_gc_horizon_is_stored_with_the_last_writes_of_its_commit(count: int, has_core: bool) -> None:
     store, server = connected(has_core=has_core)
     keys = [b"{key}%d" % number for number in range(count)]
     fetch(store, server, *keys)
-    store.set_cutoff(SLOT, cutoff_at(1))
+    store.set_horizon(SLOT, horizon_at(1))
     for key in keys:
         put(store, b"v", STAMP, key)
     store.commit()
 
     while server.answer(1):
-        assert (CUTOFF in server.held.notes) == (len(server.held.held) == count)
-    assert CUTOFF in server.held.notes
+        assert (HORIZON in server.held.notes) == (len(server.held.held) == count)
+    assert HORIZON in server.held.notes
 
 
 def test_metadata_that_a_full_server_refused_is_stored_later() -> None:
     store, server = full()
     put(store, b"2", STAMP + TICK)
     store.metadata.keep_identity(b"complete")
-    store.set_cutoff(SLOT, cutoff_at(1))
+    store.set_horizon(SLOT, horizon_at(1))
     store.commit()
     server.answer()
     server.held.space.free()
 
     recover(store, server, 10.0)
     assert server.held.notes[b"I"] == b"complete"
-    assert CUTOFF not in server.held.notes
+    assert HORIZON not in server.held.notes
     store.commit()
     server.answer()
-    assert CUTOFF in server.held.notes
+    assert HORIZON in server.held.notes

@@ -218,7 +218,7 @@ def test_flush_that_a_full_server_refuses_still_hides_older_keys(is_older: bool)
     assert store.key_count(0, SLOTS - 1) == (0 if is_older else 1)
     assert server.held.notes
     again, _ = connected(server.held)
-    assert again.floors[redis_slot(KEY)] == STAMP + TICK
+    assert again.flush_stamps[redis_slot(KEY)] == STAMP + TICK
     assert again.key_count(0, SLOTS - 1) == store.key_count(0, SLOTS - 1)
 
 

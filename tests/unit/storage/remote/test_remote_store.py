@@ -247,7 +247,7 @@ def test_flush_empties_the_server_and_survives_a_restart() -> None:
     assert store.key_count(0, 16383) == 0
     assert store.sums[SLOT] == 0
     after, _ = connected(server.held)
-    assert after.floors[SLOT] == STAMP + TICK
+    assert after.flush_stamps[SLOT] == STAMP + TICK
 
 
 def test_late_older_flush_does_not_lower_the_stored_flush_timestamp() -> None:
@@ -258,7 +258,7 @@ def test_late_older_flush_does_not_lower_the_stored_flush_timestamp() -> None:
         while server.answer():
             store.commit()
     after, _ = connected(server.held)
-    assert after.floors[SLOT] == STAMP + TICK
+    assert after.flush_stamps[SLOT] == STAMP + TICK
 
 
 def test_newer_records_survive_a_flush() -> None:

@@ -56,5 +56,5 @@ def _status(session: Session) -> list[tuple[bytes, bytes]]:
         (b"records-moved-in-all", integer(whole.repaired)),
         (b"digests-drifted", integer(whole.drifted)),
         (b"tombstone-rounds", integer(whole.tombstones.rounds)),
-        (b"tombstones-collected", integer(whole.horizon.collector.collected)),
+        (b"tombstones-collected", integer(whole.horizons.collector.collected)),
     ]

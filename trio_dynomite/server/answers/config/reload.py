@@ -12,7 +12,7 @@ from attrs import evolve
 from trio_dynomite.cluster.cluster import Cluster
 from trio_dynomite.config import Settings
 from trio_dynomite.config.changes import Change, changes
-from trio_dynomite.data.stamp import cutoff_at
+from trio_dynomite.data.stamp import horizon_at
 from trio_dynomite.server.answers.config.kept import EVENTS, PARAMETERS, SET_AT_START, worded
 from trio_dynomite.server.answers.config.parameters import prepare
 from trio_dynomite.server.answers.config.safety import ALWAYS, sync_setting
@@ -101,4 +101,4 @@ def _stamp(cluster: Cluster) -> int:
     if roster.has_served:
         return stamp
     now_ms = cluster.clocks.stamp_ms(roster.turn.now_ms, roster.turn.mono_s)
-    return max(stamp, cutoff_at(now_ms) | roster.node.id)
+    return max(stamp, horizon_at(now_ms) | roster.node.id)

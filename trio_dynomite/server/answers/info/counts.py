@@ -76,7 +76,7 @@ def count_fields(server: Server) -> Fields:
         "clock_ahead_ms": coordinator.cluster.clocks.beyond_ms,
         "clock_is_off": int(coordinator.cluster.clocks.is_off),
         "tombstones": sum(coordinator.store.dead),
-        "tombstones_collected": coordinator.repair.horizon.collector.collected,
+        "tombstones_collected": coordinator.repair.horizons.collector.collected,
         "tombstone_rounds": coordinator.repair.tombstones.rounds,
         "tombstones_held_by": ",".join(coordinator.repair.tombstones.held_by),
         **hint_fields(server),

@@ -14,11 +14,11 @@ from attrs import define
 from tests.conformance.contract_engines import ENGINES, LISTING, Engine, known, sent
 from trio_dynomite.data.effect import Flat, record_effect, unpack_record
 from trio_dynomite.data.record import COUNTS, VALUE, Record
-from trio_dynomite.data.stamp import NODE_BITS, HybridClock, cutoff_at
+from trio_dynomite.data.stamp import NODE_BITS, HybridClock, horizon_at
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.memory import MemoryStore
 from trio_dynomite.storage.store import Store
-from trio_dynomite.storage.tombstones import raise_cutoff
+from trio_dynomite.storage.tombstones import raise_horizon
 from trio_dynomite.topology.partitioner import redis_slot
 
 NOW = 7_258_118_400_000
@@ -55,10 +55,10 @@ class Replica:
 
     def collect(self, at_ms: int) -> None:
         """Everybody has heard of all until then."""
-        cutoff = cutoff_at(NOW + at_ms)
+        horizon = horizon_at(NOW + at_ms)
 
         def act() -> None:
-            raise_cutoff(self.store, SLOT, cutoff)
+            raise_horizon(self.store, SLOT, horizon)
 
         self.engine.looking(self.store, [SLOT], act)
 
@@ -67,10 +67,10 @@ class Replica:
         self.store.flush(SLOT, SLOT, (NOW + at_ms) << 16 << NODE_BITS | THERE)
         self.engine.settle(self.store)
 
-    def merge(self, record: Record, cutoff_there: int) -> bool:
+    def merge(self, record: Record, horizon_there: int) -> bool:
         """A record arrives."""
         self.engine.at_hand(self.store, [KEY])
-        is_news = self.store.merge(SLOT, KEY, record, cutoff_there)
+        is_news = self.store.merge(SLOT, KEY, record, horizon_there)
         self.engine.settle(self.store)
         return is_news
 
@@ -128,7 +128,7 @@ def fields(one: Replica) -> set[bytes]:
 
 @pytest.mark.parametrize("size", [1, 600])
 @pytest.mark.parametrize("is_late_here", [False, True])
-def test_merge_with_a_disputed_tombstone_cutoff_deletes_no_elements(
+def test_merge_with_a_disputed_gc_horizon_deletes_no_elements(
     here: Replica, there: Replica, size: int, is_late_here: bool
 ) -> None:
     late, alone = (here, there) if is_late_here else (there, here)
@@ -136,28 +136,26 @@ def test_merge_with_a_disputed_tombstone_cutoff_deletes_no_elements(
     late.run(put(*old), 1)
     alone.collect(2)
     alone.run(put(*new), 3)
-    here.store.disputed_until = there.store.disputed_until = cutoff_at(NOW + 4)
+    here.store.disputed_until = there.store.disputed_until = horizon_at(NOW + 4)
     older, newer = late.told(), alone.told()
 
-    assert late.merge(newer, cutoff_at(NOW + 2))
-    assert alone.merge(older, cutoff_at(NOW + 2))
+    assert late.merge(newer, horizon_at(NOW + 2))
+    assert alone.merge(older, horizon_at(NOW + 2))
 
     assert fields(here) == fields(there) == {*old, *new}
     assert here.known() == there.known()
 
 
-def test_merge_with_a_disputed_tombstone_cutoff_still_applies_a_deletion(
-    here: Replica, there: Replica
-) -> None:
+def test_merge_with_a_disputed_gc_horizon_still_applies_a_deletion(here: Replica, there: Replica) -> None:
     there.run(put(b"deleted"), 1)
     outdated = there.told()
     there.run(lambda ks: ks.delete(KEY), 2)
     here.collect(3)
     here.run(put(b"new"), 4)
-    here.store.disputed_until = cutoff_at(NOW + 5)
+    here.store.disputed_until = horizon_at(NOW + 5)
 
-    here.merge(there.told(), cutoff_at(NOW + 3))
-    here.merge(outdated, cutoff_at(NOW + 3))
+    here.merge(there.told(), horizon_at(NOW + 3))
+    here.merge(outdated, horizon_at(NOW + 3))
 
     assert fields(here) == {b"new"}
 
@@ -216,7 +214,7 @@ def test_effect_repeated_after_tombstone_collection_is_ignored(
 
 
 @pytest.mark.parametrize("kind", EFFECTS)
-def test_a_record_from_a_replica_with_an_equal_tombstone_cutoff_is_merged(
+def test_a_record_from_a_replica_with_an_equal_gc_horizon_is_merged(
     here: Replica, there: Replica, kind: str
 ) -> None:
     add, _ = EFFECTS[kind]
@@ -224,7 +222,7 @@ def test_a_record_from_a_replica_with_an_equal_tombstone_cutoff_is_merged(
     there.collect(2)
     here.collect(2)
     here.forget()
-    assert here.merge(there.told(), there.store.cutoffs[SLOT])
+    assert here.merge(there.told(), there.store.horizons[SLOT])
     assert here.known() == there.known()
 
 
@@ -252,7 +250,7 @@ def test_flush_drops_only_the_older_parts_of_a_record(
     here.flush(2)
     if has_collected:
         here.collect(3)
-    assert here.merge(there.told(), here.store.cutoffs[SLOT])
+    assert here.merge(there.told(), here.store.horizons[SLOT])
     there.flush(2)
     if has_collected:
         there.collect(3)

@@ -1,4 +1,4 @@
-"""A wrong clock gives no cutoff of its time, and such a cutoff deletes no later write."""
+"""A wrong clock gives no GC horizon of its time, and such a GC horizon deletes no later write."""
 
 import pytest
 
@@ -13,7 +13,7 @@ pytestmark = pytest.mark.usefixtures("few_slots")
 FUTURE = (EPOCH_MS + 10 * 365 * 86_400_000) << (COUNTER_BITS + NODE_BITS)
 
 
-def test_clock_that_leaps_ahead_makes_no_tombstone_cutoff_in_the_future() -> None:
+def test_clock_that_leaps_ahead_makes_no_gc_horizon_in_the_future() -> None:
     """Of two nodes neither knows who is wrong; what nobody has heard of yet must not be taken for old."""
     simulation = Simulation(layout([1, 1], repair=Repair(interval=0.1, tombstone_grace=0.5)), seed=3)
     simulation.start()
@@ -27,18 +27,18 @@ def test_clock_that_leaps_ahead_makes_no_tombstone_cutoff_in_the_future() -> Non
     node.turn(node.coordinator.tick)
 
     assert collection.round is not None
-    assert milliseconds(collection.round.cutoff) < other.wall_ms()
+    assert milliseconds(collection.round.horizon) < other.wall_ms()
 
 
 @pytest.mark.slow
-def test_tombstone_cutoff_in_the_future_deletes_no_later_write() -> None:
+def test_gc_horizon_in_the_future_deletes_no_later_write() -> None:
     simulation = Simulation(layout([1, 1, 1], [1, 1], drift_s=1.0), seed=5)
     simulation.give_disks()
     simulation.start()
     victim = simulation.nodes["d1r2n1"]
     store = victim.coordinator.keyspace.store
-    for slot in range(len(store.cutoffs)):
-        store.set_cutoff(slot, FUTURE)
+    for slot in range(len(store.horizons)):
+        store.set_horizon(slot, FUTURE)
     simulation.crash("d1r2n1")
     simulation.restart("d1r2n1")
     simulation.run_for(5.0)

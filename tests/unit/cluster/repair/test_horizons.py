@@ -1,4 +1,4 @@
-"""Replicas converge although they hear of a cutoff, or apply it, at different times."""
+"""Replicas converge although they hear of a GC horizon, or apply it, at different times."""
 
 from typing import Any
 
@@ -8,7 +8,7 @@ from trio_dynomite.cluster.recovery.collector import Collector
 from trio_dynomite.config.settings import Repair
 from trio_dynomite.data.record import EXPIRES
 from trio_dynomite.model import Level
-from trio_dynomite.protocol.calls import RaiseCutoff
+from trio_dynomite.protocol.calls import RaiseHorizon
 from trio_dynomite.testing.connection import Connection
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.sim_node import SimNode
@@ -52,7 +52,7 @@ def all_dead(simulation: Simulation) -> list[int]:
 def test_dropping_the_expiry_of_an_emptied_collection_aborts_no_transaction() -> None:
     simulation, replies = a_cluster([1], grace_s=2.0), list[Any]()
     do(simulation, [b"SADD", b"s", b"a"], [b"EXPIRE", b"s", b"9000"], [b"SREM", b"s", b"a"])
-    simulation.run_for(0.9)  # a cutoff after the WATCH would abort it
+    simulation.run_for(0.9)  # a GC horizon after the WATCH would abort it
     (node,) = simulation.nodes.values()
     client, store = Connection.open(node, Level.DC_QUORUM), node.coordinator.store
     client.send([[b"WATCH", b"s"]], [replies.append])
@@ -66,14 +66,14 @@ def test_dropping_the_expiry_of_an_emptied_collection_aborts_no_transaction() ->
     assert (replies[-1], dead(node), store.get(store.slot_of(b"s"), b"s")[EXPIRES]) == ([0], 1, 0)
 
 
-def test_replica_that_missed_the_tombstone_cutoff_adopts_it_in_anti_entropy() -> None:
+def test_replica_that_missed_the_gc_horizon_adopts_it_in_anti_entropy() -> None:
     simulation = a_cluster([1, 1, 1])
     do(simulation, *[[b"SET", key, b"v"] for key in KEYS])
     do(simulation, *[[b"DEL", key] for key in KEYS])
     deaf = simulation.nodes[AWAY].coordinator
-    deaf.broadcasts.listen(RaiseCutoff, lambda call: True)
+    deaf.broadcasts.listen(RaiseHorizon, lambda call: True)
 
-    simulation.timeline.run_while(lambda: not deaf.repair.horizon.collector.collected, 20.0)
+    simulation.timeline.run_while(lambda: not deaf.repair.horizons.collector.collected, 20.0)
     simulation.run_for(2.0)
 
     assert all_dead(simulation) == [0, 0, 0]
@@ -87,8 +87,8 @@ def test_increments_add_up_whether_or_not_a_replica_has_collected_the_tombstone(
     do(simulation, [b"INCRBY", b"n", b"5"], [b"HINCRBY", b"h", b"f", b"5"], [b"HSET", b"h", b"g", b"1"])
     do(simulation, [b"DEL", b"n"], [b"HDEL", b"h", b"f"])
     here, there = simulation.nodes.values()
-    honest, lazy = Collector.work, there.coordinator.cluster.horizon.collector
-    # It has heard of the cutoff, and has not got round to it.
+    honest, lazy = Collector.work, there.coordinator.cluster.horizons.collector
+    # It has heard of the GC horizon, and has not got round to it.
     monkeypatch.setattr(Collector, "work", lambda self: None if self is lazy else honest(self))
     simulation.run_for(8.0)
     assert (dead(here), dead(there)) == (0, 2)
@@ -107,7 +107,7 @@ def test_increments_add_up_whether_or_not_a_replica_has_collected_the_tombstone(
 
 
 @pytest.mark.slow
-def test_higher_tombstone_cutoff_of_a_returning_replica_drops_no_earlier_increments() -> None:
+def test_higher_gc_horizon_of_a_returning_replica_drops_no_earlier_increments() -> None:
     simulation = Simulation(layout([1, 1, 1], repair=Repair(interval=0.2, tombstone_grace=1.0)), seed=1)
     simulation.give_disks()
     simulation.start()
@@ -115,9 +115,9 @@ def test_higher_tombstone_cutoff_of_a_returning_replica_drops_no_earlier_increme
     do(simulation, [b"SET", b"{t}", b"v"], [b"DEL", b"{t}"])
     simulation.run_for(5.0)
     slot = first.coordinator.store.slot_of(b"{t}")
-    assert ahead.coordinator.store.cutoffs[slot]
-    for node in (first, third):  # as if the cutoff had not arrived
-        node.coordinator.store.set_cutoff(slot, 0)
+    assert ahead.coordinator.store.horizons[slot]
+    for node in (first, third):  # as if the GC horizon had not arrived
+        node.coordinator.store.set_horizon(slot, 0)
     ahead.crash()
     simulation.run_for(1.5)
     do(simulation, [b"INCRBY", b"{t}n", b"100"], [b"HINCRBY", b"{t}h", b"f", b"100"])

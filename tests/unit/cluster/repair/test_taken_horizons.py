@@ -1,4 +1,4 @@
-"""When a replica takes a slot's cutoff: with storage servers, unknown writes, and older versions."""
+"""When a replica takes a slot's GC horizon: with storage servers, unknown writes, and older versions."""
 
 import pytest
 
@@ -23,15 +23,15 @@ def restart(cluster: SimCluster, nodes: str = "") -> None:
     cluster.wait(4)
 
 
-def cutoffs(cluster: SimCluster, key: str) -> dict[str, int]:
+def horizons(cluster: SimCluster, key: str) -> dict[str, int]:
     stores = {name: cluster._node(name).coordinator.store for name in cluster.running}
-    return {name: store.cutoffs[store.slot_of(key.encode())] for name, store in stores.items()}
+    return {name: store.horizons[store.slot_of(key.encode())] for name, store in stores.items()}
 
 
-def test_new_replica_takes_no_tombstone_cutoff_while_keys_have_unknown_writes() -> None:
+def test_new_replica_takes_no_gc_horizon_while_keys_have_unknown_writes() -> None:
     cluster = SimCluster.started("a1 b1 c1 x1", storage="disk", settings=COLLECTING)
     assert cluster.ask("a1", "HSET {t}hash old v", "SET {t}brief v PX 1") == "OK"
-    cluster.wait_until(lambda: all(cutoffs(cluster, "t").values()))
+    cluster.wait_until(lambda: all(horizons(cluster, "t").values()))
     first, *others = cluster.replicas("a1", "t")
     cluster.kill(" ".join([*others, "x1"]))
     assert cluster.ask(first, "HSET {t}hash new v").startswith("UNKNOWN")
@@ -40,9 +40,9 @@ def test_new_replica_takes_no_tombstone_cutoff_while_keys_have_unknown_writes() 
     cluster.start("x1")
     cluster.wait(5)
 
-    assert cutoffs(cluster, "t")["x1"] == 0 < cutoffs(cluster, "t")[first]
+    assert horizons(cluster, "t")["x1"] == 0 < horizons(cluster, "t")[first]
     cluster.start()
-    cluster.wait_until(lambda: cutoffs(cluster, "t")["x1"], within_s=5)
+    cluster.wait_until(lambda: horizons(cluster, "t")["x1"], within_s=5)
 
 
 def with_an_old_server() -> SimCluster:
@@ -57,7 +57,7 @@ def with_an_old_server() -> SimCluster:
     return cluster
 
 
-def test_storage_server_never_has_a_tombstone_cutoff_without_its_deletions(
+def test_storage_server_never_has_a_gc_horizon_without_its_deletions(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     cluster, dumps, answer = with_an_old_server(), [], SimServer._answer
@@ -131,15 +131,15 @@ def assert_only_deleted(cluster: SimCluster, *deleted: str, levels: str = "DC_ON
 @pytest.mark.parametrize("nodes", ["a1 a2", SIX])
 def test_parts_of_a_slot_that_an_older_version_has_collected_separately_lose_no_key(nodes: str) -> None:
     cluster = collected_by_an_older_version(nodes, LOW[0], HIGH[0])
-    assert len(set(cutoffs(cluster, LOW[0]).values())) > 1
+    assert len(set(horizons(cluster, LOW[0]).values())) > 1
 
     restart(cluster)
 
     assert_only_deleted(cluster, LOW[0], HIGH[0])
-    cluster.wait_until(lambda: len(set(cutoffs(cluster, LOW[0]).values())) == 1, within_s=2)
+    cluster.wait_until(lambda: len(set(horizons(cluster, LOW[0]).values())) == 1, within_s=2)
 
 
-def test_empty_node_takes_no_tombstone_cutoff_of_a_divided_slot_from_an_older_version() -> None:
+def test_empty_node_takes_no_gc_horizon_of_a_divided_slot_from_an_older_version() -> None:
     cluster = collected_by_an_older_version(SIX, LOW[0])
     cluster.kill("a2")
     cluster.wipe("a2")
@@ -174,7 +174,7 @@ def test_copies_of_the_other_part_that_an_older_version_has_left_bring_no_key_ba
     assert {len(cluster.stored_keys(name)) for name in cluster.nodes} == {4}
 
 
-def test_node_takes_over_part_of_a_slot_with_keys_older_than_its_legacy_tombstone_cutoff() -> None:
+def test_node_takes_over_part_of_a_slot_with_keys_older_than_its_legacy_gc_horizon() -> None:
     cluster = collected_by_an_older_version(SIX, LOW[0])
     cluster.kill("a2")
     cluster.edit("a1 b1 b2 c1 c2")
