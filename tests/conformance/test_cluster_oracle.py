@@ -2,8 +2,8 @@
 
 At quorum levels a cluster is one database to the eye: what one node took, any other gives. The conversations
 are those of every family (`families.py`). With both keys in one slot every command is one node's work; with
-keys of several primaries those on several keys scatter, or run on borrowed keys. The
-differences that are known stand in the families' own oracles and in `compare.py`.
+keys of several primaries those on several keys scatter, or run on locked keys. The differences that are known
+stand in the families' own oracles and in `compare.py`.
 """
 
 import pytest

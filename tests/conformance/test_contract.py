@@ -219,13 +219,13 @@ class Contract(RuleBasedStateMachine):
             self.model.forget(key)
 
     @rule(key=keys, there=keys)
-    def lend(self, key: bytes, there: bytes) -> None:
+    def lock_keys(self, key: bytes, there: bytes) -> None:
         """Another node's record in the place of one's own, for a moment."""
         slot, (*_, packed, _) = (
             redis_slot(key),
             record_effect(0, there, self.other.store.get(redis_slot(there), there)),
         )
-        own = self.store.lend(slot, key, unpack_record(sent(packed)))
+        own = self.store.lock_keys(slot, key, unpack_record(sent(packed)))
         assert known(self.store.get(slot, key)) == known(unpack_record(sent(packed)))
         self.store.take_back(slot, key, own)
 

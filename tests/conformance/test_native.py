@@ -228,7 +228,7 @@ def test_expired_event_is_published_for_a_key_that_is_overwritten_just_after_its
 def test_native_core_leaves_keys_locked_by_a_transaction_to_python(command: str) -> None:
     subject = NativeSubject(True)
     wire = subject.connect()
-    subject.server.coordinator.store.watched.lent[b"b"] = 1
+    subject.server.coordinator.store.watched.locked[b"b"] = 1
     before = in_core(subject)
 
     asked(subject, wire, "SET a 1", command)

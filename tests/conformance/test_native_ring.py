@@ -6,7 +6,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from trio_dynomite.data.databases import hidden_prefix, journal_of, name_of
+from trio_dynomite.data.databases import commit_log_of, hidden_prefix, name_of
 from trio_dynomite.native import why_missing
 from trio_dynomite.topology.hashes import HASHES
 from trio_dynomite.topology.partitioner import make
@@ -29,7 +29,7 @@ def test_keys_have_the_slot_and_replica_set_of_their_position(
     name: str, tag: str, names: list[bytes]
 ) -> None:
     partitioner = make(name, tag)
-    names = [*names, journal_of("dc1"), *[hidden_prefix("dc1") + key for key in names]]
+    names = [*names, commit_log_of("dc1"), *[hidden_prefix("dc1") + key for key in names]]
     # Tokens at and just before the keys, which also cut slots in two.
     near = {max(partitioner.position(key) - at % 2, 0) for at, key in enumerate(names)}
     bounds = sorted({*near, partitioner.ring_size - 1})

@@ -9,7 +9,7 @@ import pytest
 from tests.clusters import PatientCluster
 from tests.integration import others
 from tests.integration.cluster import QUORUM
-from trio_dynomite.data.databases import journal_of
+from trio_dynomite.data.databases import commit_log_of
 from trio_dynomite.testing.local import LocalCluster, LocalNode, wait_until
 from trio_dynomite.topology.partitioner import redis_slot
 
@@ -34,17 +34,17 @@ def cluster() -> Iterator[LocalCluster]:
         yield cluster
 
 
-def borrower(cluster: LocalCluster) -> LocalNode:
+def txn_coordinator(cluster: LocalCluster) -> LocalNode:
     """The node that runs the transactions on keys of several primaries."""
-    slot = redis_slot(journal_of("dc1"))
+    slot = redis_slot(commit_log_of("dc1"))
     ranges = cluster["node1"].command("CLUSTER", "SLOTS")
     port = next(primary[1] for first, last, primary, *_ in ranges if first <= slot <= last)
     return next(node for node in cluster if node.shard_port == port)
 
 
 def survivors(cluster: LocalCluster) -> list[LocalNode]:
-    """A node of each rack. None is the borrower."""
-    victim = borrower(cluster)
+    """A node of each rack. None is the transaction coordinator."""
+    victim = txn_coordinator(cluster)
     return list({node.rack: node for node in cluster if node is not victim}.values())
 
 
@@ -68,7 +68,7 @@ def test_third_party_applications_run_over_our_client(cluster: LocalCluster, job
 
 def test_no_acknowledged_job_is_lost_with_a_node(cluster: LocalCluster, tmp_path: Path) -> None:
     """Every worker is within a job, and more are queued. A pop under way could get UNKNOWN."""
-    victim, nodes = borrower(cluster), survivors(cluster)
+    victim, nodes = txn_coordinator(cluster), survivors(cluster)
     parts = [tmp_path / part for named in INTERRUPTED.values() for part in named]
     assert victim.command("FLUSHALL") == b"OK"
     with ThreadPoolExecutor(len(INTERRUPTED)) as pool:

@@ -204,6 +204,6 @@ def test_the_failover_model_finds_an_anomaly_without_any_one_rule(rule: str) -> 
 
 
 def test_five_racks_can_keep_a_write_on_a_minority() -> None:
-    """So they need the rules of `test_minority_model.py`, and loans for transactions."""
+    """So they need the rules of `test_minority_model.py`, and key locks for transactions."""
     with pytest.raises(AnomalyError):
         Model(5).explore(2)

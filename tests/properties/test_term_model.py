@@ -1,7 +1,7 @@
-"""The real `Term` in every order of events: it never goes on after another node may have been borrower.
+"""The real `Term` in every order of events: it ends if another node may have been transaction coordinator.
 
 Leases lapse and are renewed at any time. Replicas whose leases have lapsed may accept another primary, once,
-and then this node again. The borrower looks at its term at any time, or not at all.
+and then this node again. The transaction coordinator looks at its term at any time, or not at all.
 """
 
 from collections.abc import Iterator
@@ -18,7 +18,7 @@ REPLICA_SET = 0
 
 
 class Replica(NamedTuple):
-    """Its view number, and what the borrower knows of it."""
+    """Its view number, and what the transaction coordinator knows of it."""
 
     view: int = 1
     token: int = 1

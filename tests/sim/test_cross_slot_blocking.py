@@ -1,7 +1,7 @@
-"""Blocking commands on keys of several primaries, and on keys that are lent.
+"""Blocking commands on keys of several primaries, and on keys that are locked.
 
 The keys `almond`, `beet` and `cocoa` have different primaries: with three racks of one node a1, c1 and b1.
-The primary of `cocoa` is the borrower, which runs the requests on keys of several primaries.
+The primary of `cocoa` is the transaction coordinator, which runs the requests on keys of several primaries.
 """
 
 import pytest
@@ -10,7 +10,7 @@ from trio_dynomite.testing.sim_cluster import SimCluster
 
 ONE = "DC_ONE"
 SIX = "a1 a2 b1 b2 c1 c2"
-BORROWER = "b1"
+TXN_COORDINATOR = "b1"
 
 
 @pytest.mark.parametrize(
@@ -26,23 +26,24 @@ def test_blocking_command_with_a_short_timeout_tries_its_key_after_an_unlock_or_
     push: str, take: str, has_failed: bool
 ) -> None:
     cluster = SimCluster.started()
-    client = cluster.connect(BORROWER) if has_failed else cluster.connect("a1", ONE)
+    client = cluster.connect(TXN_COORDINATOR) if has_failed else cluster.connect("a1", ONE)
     client.ask("MULTI", push, "INCR cocoa", "EXEC")
     if has_failed:
         cluster.wait_until(lambda: not cluster.total("keys_on_loan"))
         cluster.kill("a1")
         cluster.wait(0.004)  # until the end of its connections has arrived
     else:
-        cluster.delay(BORROWER, " ".join(cluster.nodes), 0.05, is_one_way=True)
+        cluster.delay(TXN_COORDINATOR, " ".join(cluster.nodes), 0.05, is_one_way=True)
     assert isinstance(client.ask(take), list)
     assert client.ask("DEL almond", take) is None
 
 
 def test_blocking_commands_skip_keys_that_a_transaction_cannot_unlock() -> None:
     cluster = SimCluster.started(SIX)
-    journal = cluster.replicas("a1", "cocoa")  # the borrower keeps its journal on these nodes
+    # The transaction coordinator keeps its commit log on these nodes.
+    commit_log = cluster.replicas("a1", "cocoa")
     by_primary = {cluster.replicas("a1", key)[0]: key for key in [f"k{at}" for at in range(60)]}
-    (name, own), (_, x), (_, y) = [pair for pair in by_primary.items() if pair[0] not in journal]
+    (name, own), (_, x), (_, y) = [pair for pair in by_primary.items() if pair[0] not in commit_log]
     expected = {
         f"BRPOP {x} {y} 0.1": "NOREPLICAS no primary became ready in time; nothing was written",
         f"XREAD BLOCK 100 STREAMS {x} {y} 0 0": "NOREPLICAS no primary became ready in time",
@@ -50,7 +51,7 @@ def test_blocking_commands_skip_keys_that_a_transaction_cannot_unlock() -> None:
     }
     clients = [cluster.connect(name) for _ in expected]
     clients[0].ask(f"RPUSH {own} job", "MULTI", f"DEL {x} {y}", "EXEC")
-    for victim in journal[:2]:
+    for victim in commit_log[:2]:
         cluster.kill(victim)
     replies = [client.send(command) for client, command in zip(clients, expected, strict=True)]
     cluster.wait_until(lambda: all(replies), 9.0)
@@ -137,14 +138,14 @@ def test_commands_run_after_their_client_has_left_unless_it_is_blocked(
     first: str, runs: bool, is_one_piece: bool
 ) -> None:
     cluster = SimCluster.started()
-    client = cluster.connect(BORROWER, ONE)
+    client = cluster.connect(TXN_COORDINATOR, ONE)
     for piece in [(first, "INCR cocoa")] if is_one_piece else [(first,), ("INCR cocoa",)]:
         client.send(*piece)
     cluster.wait(0.0001)
     client.close()
     cluster.wait(0.1)
     assert cluster.connect("a1", ONE).ask("GET cocoa") == ("1" if runs else None)
-    assert cluster.info(BORROWER)["connected_clients"] == "1"  # that of INFO
+    assert cluster.info(TXN_COORDINATOR)["connected_clients"] == "1"  # that of INFO
 
 
 def test_client_that_has_left_takes_nothing_by_a_later_blocking_command() -> None:

@@ -1,7 +1,7 @@
 """Commands and transactions on keys of several primaries behave as on one server.
 
 The keys `almond`, `beet` and `cocoa` have different primaries: with three racks of one node a1, c1 and b1.
-The primary of `cocoa` is the borrower, which runs the requests on keys of several primaries.
+The primary of `cocoa` is the transaction coordinator, which runs the requests on keys of several primaries.
 """
 
 from typing import Any
@@ -12,7 +12,7 @@ from trio_dynomite.testing.sim_cluster import QUORUM, SimCluster
 
 ONE = "DC_ONE"
 SIX = "a1 a2 b1 b2 c1 c2"
-BORROWER = "b1"
+TXN_COORDINATOR = "b1"
 BOTH = ("MULTI", "INCR almond", "INCR beet", "EXEC")
 TRANSFER = ["EVAL", "redis.call('DECR', KEYS[1]) return redis.call('INCR', ARGV[1])", "1", "almond", "beet"]
 
@@ -66,7 +66,7 @@ def test_commands_work_on_any_keys_and_are_read_immediately(
 
 def test_watch_sees_writes_at_the_primary_and_at_the_transaction_coordinator() -> None:
     cluster = SimCluster.started()
-    client, other = cluster.connect("a1", ONE), cluster.connect(BORROWER, ONE)
+    client, other = cluster.connect("a1", ONE), cluster.connect(TXN_COORDINATOR, ONE)
     assert client.ask("WATCH almond cocoa", *BOTH) == [1, 1]
     for write in (["INCR almond"], BOTH):
         client.ask("WATCH almond cocoa")
@@ -78,8 +78,8 @@ def test_watch_sees_writes_at_the_primary_and_at_the_transaction_coordinator() -
 @pytest.mark.parametrize("then", ["PING", "WATCH cocoa", "WATCH almond", "UNWATCH"])
 def test_failed_watch_aborts_the_transaction_until_it_is_repeated(then: str) -> None:
     cluster = SimCluster.started()
-    client = cluster.connect(BORROWER)
-    others = [name for name in cluster.nodes if name != BORROWER]
+    client = cluster.connect(TXN_COORDINATOR)
+    others = [name for name in cluster.nodes if name != TXN_COORDINATOR]
     for name in others:
         cluster.kill(name)
     assert client.ask("WATCH almond").startswith(("TIMEOUT", "NOREPLICAS"))
@@ -124,7 +124,7 @@ def test_mget_sees_no_later_transaction_of_its_pipeline() -> None:
 
 def test_internal_lock_records_appear_in_no_key_listing_or_event() -> None:
     cluster = SimCluster.started()
-    client, cache = cluster.connect("a1", ONE), cluster.connect(BORROWER, ONE)
+    client, cache = cluster.connect("a1", ONE), cluster.connect(TXN_COORDINATOR, ONE)
     cache.ask("HELLO 3", "CLIENT TRACKING on BCAST", "CONFIG SET notify-keyspace-events KEAn")
     cache.send(["PSUBSCRIBE", "__keyspace*"])
     keys = sorted(["almond", "beet"])

@@ -1,7 +1,7 @@
-"""Keys that transactions borrow all the time starve no request, and change no order.
+"""Keys that transactions lock all the time starve no request, and change no order.
 
 The keys `almond`, `beet` and `cocoa` have different primaries: with three racks of one node a1, c1 and b1.
-The primary of `cocoa` is the borrower, which runs the requests on keys of several primaries.
+The primary of `cocoa` is the transaction coordinator, which runs the requests on keys of several primaries.
 """
 
 from functools import partial

@@ -1,7 +1,7 @@
 """A request on keys of several primaries is whole or absent, whichever node fails.
 
 The keys `almond`, `beet` and `cocoa` have different primaries: with three racks of one node a1, c1 and b1.
-The primary of `cocoa` is the borrower, which runs the requests on keys of several primaries.
+The primary of `cocoa` is the transaction coordinator, which runs the requests on keys of several primaries.
 """
 
 import os
@@ -17,7 +17,7 @@ from trio_dynomite.testing.sim_client import ErrorReply
 from trio_dynomite.testing.sim_cluster import QUORUM, SimCluster
 
 ONE = "DC_ONE"
-BORROWER = "b1"
+TXN_COORDINATOR = "b1"
 BOTH = ("MULTI", "INCR almond", "INCR beet", "EXEC")
 
 
@@ -40,16 +40,16 @@ def test_command_on_all_keys_waits_for_the_next_transaction_coordinator(
     client = cluster.connect("a1")
     client.ask("SELECT 1", "MULTI", "GET almond", "GET beet", "EXEC")
     assert client.ask("MSETNX almond 1 beet 1") == 1
-    cluster.kill(BORROWER)
+    cluster.kill(TXN_COORDINATOR)
     assert client.pipeline(command, "EXISTS almond beet") == [reply, left]
 
 
 def test_read_only_script_gets_timeout_if_its_transaction_coordinator_dies() -> None:
     cluster = SimCluster.started()
-    cluster.delay(BORROWER, " ".join(cluster.nodes), 0.2, is_one_way=True)
+    cluster.delay(TXN_COORDINATOR, " ".join(cluster.nodes), 0.2, is_one_way=True)
     replies = cluster.connect("a1", ONE).send(["EVAL_RO", "return 1", "2", "almond", "beet"])
     cluster.wait(0.05)
-    cluster.kill(BORROWER)
+    cluster.kill(TXN_COORDINATOR)
     cluster.wait_until(lambda: replies)
     assert replies[0].startswith("TIMEOUT")
 
@@ -86,7 +86,7 @@ def test_transaction_of_a_minority_of_five_racks_is_whole_or_absent() -> None:
 
 def test_a_transaction_survives_the_restart_of_a_primary_that_could_not_store_it() -> None:
     cluster = SimCluster.started("a1 a2 a3", storage="redis")
-    client = cluster.connect("a2", ONE)  # the borrower
+    client = cluster.connect("a2", ONE)  # the transaction coordinator
     assert client.ask(*BOTH) == [1, 1]
     cluster.fill_storage("a1")
     assert client.ask(*BOTH) == [2, 2]
@@ -108,7 +108,9 @@ STEPS = list(
         range(MESSAGES), ("kill", "pause", "isolate", "join"), ("almond", "{journal}"), ("memory", "disk")
     )
 )
-"""A fault strikes a key's primary; that of `{journal}` is the borrower. `LOAN_STEPS=all` runs all steps."""
+"""A fault strikes a key's primary; that of `{journal}` is the transaction coordinator.
+
+    `LOAN_STEPS=all` runs all steps."""
 TOKENS = {
     "nodes.a1.tokens": (63,),
     "nodes.a2.tokens": (31,),

@@ -1,7 +1,7 @@
-"""A pipeline keeps its order while its commands wait for borrowed keys or a storage server.
+"""A pipeline keeps its order while its commands wait for locked keys or a storage server.
 
 The keys `almond`, `beet` and `cocoa` have different primaries: with three racks of one node a1, c1 and b1.
-The primary of `cocoa` is the borrower, which runs the requests on keys of several primaries.
+The primary of `cocoa` is the transaction coordinator, which runs the requests on keys of several primaries.
 """
 
 import pytest
@@ -10,7 +10,7 @@ from trio_dynomite.testing.sim_cluster import QUORUM, SimCluster
 
 ONE = "DC_ONE"
 SIX = "a1 a2 b1 b2 c1 c2"
-BORROWER = "b1"
+TXN_COORDINATOR = "b1"
 TRANSFER = ["EVAL", "redis.call('DECR', KEYS[1]) return redis.call('INCR', ARGV[1])", "1", "almond", "beet"]
 
 
@@ -42,7 +42,7 @@ def test_pipeline_keeps_order_at_a_scripts_first_undeclared_key(level: str) -> N
 
 def test_scripts_on_one_primary_do_not_wait_for_each_other() -> None:
     cluster = SimCluster.started()
-    client = cluster.connect(BORROWER, ONE)
+    client = cluster.connect(TXN_COORDINATOR, ONE)
     script, took_s = ["EVAL", "return redis.call('INCR', ARGV[1])", "1", "almond", "almond"], []
     for length in (1, 100):
         start_s = cluster.now_s

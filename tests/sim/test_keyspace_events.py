@@ -1,7 +1,7 @@
 """A subscriber hears of each new key, expiry and deletion once, whichever nodes notice it.
 
 The keys `almond`, `beet` and `cocoa` have different primaries: with three racks of one node a1, c1 and b1.
-The primary of `cocoa` is the borrower, which runs the requests on keys of several primaries.
+The primary of `cocoa` is the transaction coordinator, which runs the requests on keys of several primaries.
 """
 
 from collections.abc import Callable
@@ -11,7 +11,7 @@ import pytest
 from trio_dynomite.testing.sim_cluster import SimCluster
 
 ONE = "DC_ONE"
-BORROWER = "b1"
+TXN_COORDINATOR = "b1"
 
 
 def listen(cluster: SimCluster) -> Callable[[str], set[str]]:
@@ -57,18 +57,18 @@ def test_expiry_found_by_a_write_notifies_every_datacenter() -> None:
 
 
 @pytest.mark.parametrize("count", [2, 1024])  # fields expire 512 at a time
-@pytest.mark.parametrize("is_borrowed", [False, True])
-def test_removing_the_last_field_beside_expired_ones_is_one_deletion(count: int, is_borrowed: bool) -> None:
+@pytest.mark.parametrize("is_locked", [False, True])
+def test_removing_the_last_field_beside_expired_ones_is_one_deletion(count: int, is_locked: bool) -> None:
     cluster = SimCluster.started("a1 b1 c1 x1")
     heard, client = listen(cluster), cluster.connect("a1", ONE)
     client.ask("HSET almond last 1", expiring_fields(count))
     cluster.wait(0.004)  # within 2 ms of the expiry, it may be published twice
     assert (
-        client.ask("MULTI", "HDEL almond last", "SET beet 1" if is_borrowed else "EXISTS almond", "EXEC")[0]
+        client.ask("MULTI", "HDEL almond last", "SET beet 1" if is_locked else "EXISTS almond", "EXEC")[0]
         == 1
     )
     assert heard("almond") == {"new del"}
-    assert heard("beet") == {"new" if is_borrowed else ""}
+    assert heard("beet") == {"new" if is_locked else ""}
 
 
 @pytest.mark.parametrize("skew_ms", [0, 300, -300])
@@ -107,7 +107,7 @@ def test_a_collection_that_a_quorum_read_repairs_while_it_expires_does_so_once(w
 
 
 def poll(cluster: SimCluster, seconds: float) -> None:
-    """Keep two keys on loan."""
+    """Keep two keys locked."""
     client = cluster.connect("a1", ONE)
     for _ in range(round(seconds / 0.05)):
         client.ask("MULTI", "EXISTS almond", "EXISTS beet", "EXEC")
@@ -120,7 +120,7 @@ def test_key_that_expires_while_a_transaction_locks_it_gets_one_expired_event(
     write: str, others: str, skew_ms: int
 ) -> None:
     cluster = SimCluster(f"a1 b1 c1 {others}")
-    cluster.set_clock(BORROWER, skew_ms / 1000)
+    cluster.set_clock(TXN_COORDINATOR, skew_ms / 1000)
     cluster.start()
     cluster.wait(1.0)
     heard, client = listen(cluster), cluster.connect("a1", ONE)
@@ -151,6 +151,6 @@ def test_keys_and_fields_expire_although_transactions_keep_them_locked() -> None
     poll(cluster, 0.4)
     keys = sorted(["almond", "beet"])
     assert sorted([event[3] for event in listener.pushed[1:]]) == keys
-    borrowed = cluster.total("keys_borrowed")
+    locked = cluster.total("keys_borrowed")
     poll(cluster, 0.2)
-    assert cluster.total("keys_borrowed") == borrowed
+    assert cluster.total("keys_borrowed") == locked

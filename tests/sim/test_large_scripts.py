@@ -1,4 +1,4 @@
-"""Scripts that use more undeclared keys than the borrower asks for at a time, which is 1000."""
+"""Scripts that use more undeclared keys than the 1000 that the transaction coordinator locks at a time."""
 
 import pytest
 
@@ -20,7 +20,7 @@ EXISTS = ["EXISTS", "jobs", *[f"job:{at}" for at in range(JOBS)]]
 
 
 def with_jobs(nodes: str) -> tuple[SimCluster, SimClient]:
-    """Return a cluster with jobs, and a client of another node than the borrower."""
+    """Return a cluster with jobs, and a client of another node than the transaction coordinator."""
     cluster = SimCluster.started(nodes)
     cluster.set_script_speed("", 0)
     client = cluster.connect("c1")
@@ -28,7 +28,7 @@ def with_jobs(nodes: str) -> tuple[SimCluster, SimClient]:
     return cluster, client
 
 
-@pytest.mark.parametrize("victim", ["a1", "c2"], ids=["borrower", "lender"])
+@pytest.mark.parametrize("victim", ["a1", "c2"], ids=["transaction coordinator", "participant"])
 @pytest.mark.parametrize("moment", ["borrowing", "applying"])
 def test_a_large_script_is_whole_or_absent_after_a_kill(victim: str, moment: str) -> None:
     cluster, client = with_jobs(SIX)

@@ -1,7 +1,7 @@
 """Peers wait for a node that runs a long script, and no longer than that.
 
 The keys `almond`, `beet` and `cocoa` have different primaries: with three racks of one node a1, c1 and b1.
-The primary of `cocoa` is the borrower, which runs the requests on keys of several primaries.
+The primary of `cocoa` is the transaction coordinator, which runs the requests on keys of several primaries.
 """
 
 from itertools import product
@@ -14,7 +14,7 @@ from trio_dynomite.testing.sim_cluster import QUORUM, SimCluster
 
 ONE = "DC_ONE"
 SIX = "a1 a2 b1 b2 c1 c2"
-BORROWER = "b1"
+TXN_COORDINATOR = "b1"
 LOOK_S = 0.1
 """The time of 2000 instructions of Lua."""
 FOUR_SECONDS = ["EVAL", "for i = 1, 80000 do end return redis.call('INCR', KEYS[1])", "1", "k"]
@@ -94,7 +94,7 @@ def test_a_write_is_answered_at_any_point_of_a_script() -> None:
     assert sorted(sent, key=str) == sorted([[2 + number] for number in range(40)], key=str)
 
 
-@pytest.mark.parametrize("node", ["b1", "c1"], ids=["borrower", "other"])
+@pytest.mark.parametrize("node", ["b1", "c1"], ids=["transaction coordinator", "other"])
 def test_requests_on_several_primaries_wait_for_a_script(node: str) -> None:
     cluster, primary = with_slow_scripts()
     behind = [
@@ -108,15 +108,16 @@ def test_requests_on_several_primaries_wait_for_a_script(node: str) -> None:
 
 
 def test_cross_shard_write_succeeds_behind_the_longest_script_on_one_of_its_primaries() -> None:
-    cluster, lender = with_slow_scripts(SIX)[0], "a2"  # it has no slot in common with the borrower
-    cluster.set_script_speed(lender, LOOK_S)
-    own, others = cluster.key_of(lender), [name for name in cluster.nodes if name != lender]
+    # It has no slot in common with the transaction coordinator.
+    cluster, participant = with_slow_scripts(SIX)[0], "a2"
+    cluster.set_script_speed(participant, LOOK_S)
+    own, others = cluster.key_of(participant), [name for name in cluster.nodes if name != participant]
     behind = [
         meanwhile(cluster, name, f"MSETNX {{{own}}}{name} v {{cocoa}}{name} v", after_s=LOOK_S)
         for name in others
     ]
 
-    run(cluster, lender, ["EVAL", "for i = 1, 96000 do end", "1", own], ONE)
+    run(cluster, participant, ["EVAL", "for i = 1, 96000 do end", "1", own], ONE)
 
     assert behind == [[1]] * 5
 
@@ -183,7 +184,7 @@ def test_expiry_clock_advances_after_a_long_script_but_not_within_its_transactio
     has_core: bool, is_forwarded: bool, keys: list[str]
 ) -> None:
     cluster, _ = with_slow_scripts(key="cocoa", has_core=has_core)
-    client = cluster.connect("a1" if is_forwarded else BORROWER, ONE)
+    client = cluster.connect("a1" if is_forwarded else TXN_COORDINATOR, ONE)
     slow = ["EVAL", HALF_A_SECOND, *keys]
     lock = ["EVAL", "return redis.call('SET', KEYS[1], 'mine', 'NX', 'PX', 300)", *keys]
 

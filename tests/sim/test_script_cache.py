@@ -1,7 +1,7 @@
 """Which scripts a node knows: after a restart, and later in a transaction or pipeline.
 
 The keys `almond`, `beet` and `cocoa` have different primaries: with three racks of one node a1, c1 and b1.
-The primary of `cocoa` is the borrower, which runs the requests on keys of several primaries.
+The primary of `cocoa` is the transaction coordinator, which runs the requests on keys of several primaries.
 """
 
 from hashlib import sha1

@@ -1,7 +1,7 @@
-"""The time and the random numbers of scripts, also of those that the borrower runs many times.
+"""The time and the random numbers of scripts, also of those that the transaction coordinator runs many times.
 
 The keys `almond`, `beet` and `cocoa` have different primaries: with three racks of one node a1, c1 and b1.
-The primary of `cocoa` is the borrower, which runs the requests on keys of several primaries.
+The primary of `cocoa` is the transaction coordinator, which runs the requests on keys of several primaries.
 """
 
 from typing import Any
@@ -9,7 +9,7 @@ from typing import Any
 from trio_dynomite.testing.sim_cluster import SimCluster
 
 ONE = "DC_ONE"
-BORROWER = "b1"
+TXN_COORDINATOR = "b1"
 STEPS = 30
 NOW_MS = "local time = redis.call('TIME') local now = time[1] * 1000 + math.floor(time[2] / 1000) "
 
@@ -33,7 +33,7 @@ def test_script_that_locks_keys_in_many_rounds_sees_the_time_of_its_last_run() -
     cluster = SimCluster.started()
     replies = walking(cluster, NOW_MS, "redis.call('SET', key, 1, 'PX', 1000) return now")
     cluster.wait_until(lambda: cluster.total("keys_borrowed") >= STEPS, every_s=0.001)
-    seconds, micros = cluster.ask(BORROWER, "TIME")
+    seconds, micros = cluster.ask(TXN_COORDINATOR, "TIME")
     late_ms = 1000 * int(seconds) + int(micros) // 1000
     assert replies == []
     cluster.wait_until(lambda: replies)

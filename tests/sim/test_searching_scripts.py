@@ -1,7 +1,7 @@
-"""Scripts that find one undeclared key after the other need few trials and borrow few keys.
+"""Scripts that find one undeclared key after the other need few trials and lock few keys.
 
 The keys `almond`, `beet` and `cocoa` have different primaries: with three racks of one node a1, c1 and b1.
-The primary of `cocoa` is the borrower, which runs the requests on keys of several primaries.
+The primary of `cocoa` is the transaction coordinator, which runs the requests on keys of several primaries.
 """
 
 import pytest

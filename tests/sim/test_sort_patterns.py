@@ -1,7 +1,7 @@
 """SORT with patterns, while each round trip for their keys brings new elements.
 
 The keys `almond`, `beet` and `cocoa` have different primaries: with three racks of one node a1, c1 and b1.
-The primary of `cocoa` is the borrower, which runs the requests on keys of several primaries.
+The primary of `cocoa` is the transaction coordinator, which runs the requests on keys of several primaries.
 """
 
 from itertools import count
@@ -95,10 +95,10 @@ def test_sort_on_one_hash_tag_ends_while_transactions_lock_its_keys(
     command: str, is_at_primary: bool
 ) -> None:
     cluster = SimCluster.started("a1 a2 a3")
-    tag, borrower = "{almond}", "a2"
-    home = "a1" if is_at_primary else borrower
+    tag, txn_coordinator = "{almond}", "a2"
+    home = "a1" if is_at_primary else txn_coordinator
     client, numbers = cluster.connect(home, ONE), count(5)
-    writers = [cluster.connect(borrower, ONE) for _ in range(50)]
+    writers = [cluster.connect(txn_coordinator, ONE) for _ in range(50)]
     client.ask(*[f"SET {tag}object{number} x" for number in range(5)], f"RPUSH {tag}ids 0 1 2 3 4")
 
     def write() -> None:

@@ -1,7 +1,7 @@
 """Undeclared keys of scripts, and those of SORT's patterns, have the guarantees of the others.
 
 The keys `almond`, `beet` and `cocoa` have different primaries: with three racks of one node a1, c1 and b1.
-The primary of `cocoa` is the borrower, which runs the requests on keys of several primaries.
+The primary of `cocoa` is the transaction coordinator, which runs the requests on keys of several primaries.
 """
 
 from typing import Any
@@ -13,7 +13,7 @@ from trio_dynomite.testing.sim_cluster import QUORUM, SimCluster
 
 ONE = "DC_ONE"
 SIX = "a1 a2 b1 b2 c1 c2"
-BORROWER = "b1"
+TXN_COORDINATOR = "b1"
 BOTH = ("MULTI", "INCR almond", "INCR beet", "EXEC")
 TRANSFER = ["EVAL", "redis.call('DECR', KEYS[1]) return redis.call('INCR', ARGV[1])", "1", "almond", "beet"]
 SORT = ["{a}list", "GET", "{a}w*"]
@@ -84,7 +84,7 @@ def test_declared_key_is_tracked_after_an_undeclared_one() -> None:
 @pytest.mark.parametrize("database", [0, 1])
 def test_script_publishes_to_shard_channels_of_any_slot(database: int) -> None:
     cluster = SimCluster.started()
-    client, listener = cluster.connect("a1", ONE), cluster.connect(BORROWER, ONE)
+    client, listener = cluster.connect("a1", ONE), cluster.connect(TXN_COORDINATOR, ONE)
     channels = ["a", "b", "c", "\udcff"]  # the last one is the byte 255
     listener.ask("HELLO 3")
     listener.send(["SSUBSCRIBE", *channels])
@@ -101,7 +101,7 @@ def test_script_publishes_to_shard_channels_of_any_slot(database: int) -> None:
 
 def test_transaction_runs_once_if_its_second_script_uses_an_undeclared_key() -> None:
     cluster = SimCluster.started()
-    client, listener = cluster.connect("a1", ONE), cluster.connect(BORROWER, ONE)
+    client, listener = cluster.connect("a1", ONE), cluster.connect(TXN_COORDINATOR, ONE)
     listener.ask("HELLO 3", "CONFIG SET notify-keyspace-events El")
     listener.send(["SUBSCRIBE", "news", "__keyevent@0__:rpush"])
     cluster.wait(0.1)

@@ -58,7 +58,7 @@ def test_only_the_horizon_applies_the_gc_horizons_of_other_nodes() -> None:
     assert {name for name in found if name.startswith(("cluster.", "coordinator."))} == {
         "cluster.recovery.horizon",
         "cluster.recovery.collector",
-        "coordinator.loans.copies",  # its store is no replica
+        "coordinator.locks.copies",  # its store is no replica
     }
 
 

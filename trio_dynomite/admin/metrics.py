@@ -75,7 +75,7 @@ class NodeCollector(Collector):
         yield from self._cluster()
         yield from self._node()
         yield from self._requests()
-        yield from self._loans()
+        yield from self._locks()
         yield from self._peers()
         yield from self._problems()
         yield from self._work()
@@ -121,17 +121,17 @@ class NodeCollector(Collector):
             sum_value=server.statistics.durations.total_s,
         )
 
-    def _loans(self) -> Iterator[Metric]:
-        counters, loans = self.server.coordinator.counters, self.server.coordinator.store.hidden.loans
+    def _locks(self) -> Iterator[Metric]:
+        counters, locks = self.server.coordinator.counters, self.server.coordinator.store.hidden.locks
         totals = {
             "spanning_requests": ("Requests of clients on keys of several primaries", counters.spanning),
             "spanning_seconds": ("Time that those requests took", counters.spanning_s),
-            "loan_waits": ("Other commands that waited for a lent key", counters.loan_waits),
-            "loan_wait_seconds": ("Time that those commands waited", counters.loan_wait_s),
+            "loan_waits": ("Other commands that waited for a lent key", counters.lock_waits),
+            "loan_wait_seconds": ("Time that those commands waited", counters.lock_wait_s),
         }
         for name, (help_text, total) in totals.items():
             yield _counter(name, help_text, [({}, total)])
-        yield _gauge("keys_on_loan", "Keys of this node's copy that are lent now", [({}, len(loans))])
+        yield _gauge("keys_on_loan", "Keys of this node's copy that are lent now", [({}, len(locks))])
 
     def _peers(self) -> Iterator[Metric]:
         coordinator = self.server.coordinator

@@ -81,8 +81,8 @@ class CallServer(Protocol):
     def serve(self, acceptor: Acceptor, asked: list[RunEntry]) -> None:
         """Serve the requests of a peer."""
 
-    def lent_among(self, peer: Peer, questions: Sequence[bytes | list[bytes]], /) -> list[int]:
-        """Return the places of a peer's questions for digests that are about lent keys."""
+    def locked_among(self, peer: Peer, questions: Sequence[bytes | list[bytes]], /) -> list[int]:
+        """Return the places of a peer's questions for digests that are about locked keys."""
 
 
 class EffectSender(Protocol):

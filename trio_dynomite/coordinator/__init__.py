@@ -19,12 +19,12 @@ itself. These things happen in one place only:
 * `execute.py`: a command runs in Python, also within a script or transaction.
 * `forwarding/group.py`: requests go to another node. `final_reply` decides whether a write without a reply
   may have happened.
-* `Forwarder.hold`: a request waits on this node, for a disk, a storage server, a lent key or a long value.
+* `Forwarder.hold`: a request waits on this node, for a disk, a storage server, a locked key or a long value.
 * `forwarding/serving.py`: requests of other nodes are accepted or refused.
 * `replication/unsettled.py`: records wait until their writes are settled. Whatever sends records to a peer
   calls `hold_keys` or `hold_page`; a call between nodes sets `reads_records`.
-* `loans/spanning.py`: a request is sent to the borrower.
-* `loans/recalls.py`: a command waits for a lent key. Whatever reads or writes a key without
+* `locks/spanning.py`: a request is sent to the transaction coordinator.
+* `locks/recalls.py`: a command waits for a locked key. Whatever reads or writes a key without
   `Dispatcher.dispatch_to` asks `are_free`.
 * `moves/voting.py`: the cluster map gets its next epoch.
 """

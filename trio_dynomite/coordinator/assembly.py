@@ -27,12 +27,12 @@ from trio_dynomite.coordinator.limits.full_memory import FullMemory
 from trio_dynomite.coordinator.limits.garbage import EarlyCollection
 from trio_dynomite.coordinator.limits.load import Load
 from trio_dynomite.coordinator.link_events import LinkEvents
-from trio_dynomite.coordinator.loans.borrower import Borrower
-from trio_dynomite.coordinator.loans.lender import Lender
-from trio_dynomite.coordinator.loans.messages import Post
-from trio_dynomite.coordinator.loans.parts import Loans
-from trio_dynomite.coordinator.loans.recalls import Recalls
-from trio_dynomite.coordinator.loans.spanning import Spanning
+from trio_dynomite.coordinator.locks.messages import Post
+from trio_dynomite.coordinator.locks.participant import Participant
+from trio_dynomite.coordinator.locks.parts import Locks
+from trio_dynomite.coordinator.locks.recalls import Recalls
+from trio_dynomite.coordinator.locks.spanning import Spanning
+from trio_dynomite.coordinator.locks.txn_coordinator import TxnCoordinator
 from trio_dynomite.coordinator.long_replies import LongReplies
 from trio_dynomite.coordinator.long_restores import LongRestores
 from trio_dynomite.coordinator.moves.moves import Moves
@@ -52,7 +52,7 @@ from trio_dynomite.coordinator.replication.written_keys import WrittenKeys
 from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 from trio_dynomite.coordinator.routing.table import RoutingTable, make_replica_sets
 from trio_dynomite.protocol.calls import CheckToken
-from trio_dynomite.protocol.frames import LOANS_IN_USE, Ability
+from trio_dynomite.protocol.frames import LOCKS_IN_USE, Ability
 
 
 def assemble_engine(cluster: Cluster, deadlines: Deadlines, load: Load) -> Coordinator:
@@ -70,7 +70,7 @@ def assemble_engine(cluster: Cluster, deadlines: Deadlines, load: Load) -> Coord
     _add_changes(coordinator)
     _add_peers(coordinator, unsettled.unconfirmed if unsettled else None)
     if able.is_scannable and able.has_stamps and able.has_types:
-        _add_loans(coordinator)
+        _add_locks(coordinator)
     return coordinator
 
 
@@ -247,18 +247,18 @@ def _add_peers(coordinator: Coordinator, unconfirmed: UnconfirmedWrites | None) 
     )
 
 
-def _add_loans(coordinator: Coordinator) -> None:
+def _add_locks(coordinator: Coordinator) -> None:
     """Add what runs requests on keys of several primaries."""
     router, blocking = coordinator.router, coordinator.blocking
     post = Post(
         coordinator.roster, coordinator.table, coordinator.executor, coordinator.sender, coordinator.deadlines
     )
     recalls = Recalls(post, coordinator.forwarder)
-    borrower = Borrower(router, post, coordinator.load, coordinator.disk, coordinator.messages)
-    spanning = Spanning(router, coordinator.roster, coordinator.load, borrower, coordinator.parking)
-    lender = coordinator.walker.surveyor.lender = Lender(post, recalls, coordinator.disk)
-    router.loans = Loans(spanning, borrower, lender, recalls)
-    coordinator.own.flags |= Ability.LOANS | LOANS_IN_USE
-    coordinator.calls.lent_among = recalls.lent_among
-    coordinator.quorums.on_loan = recalls.read_again
-    blocking.when_free, blocking.is_for_borrower = recalls.when_free, spanning.is_for_borrower
+    txn_coordinator = TxnCoordinator(router, post, coordinator.load, coordinator.disk, coordinator.messages)
+    spanning = Spanning(router, coordinator.roster, coordinator.load, txn_coordinator, coordinator.parking)
+    participant = coordinator.walker.surveyor.participant = Participant(post, recalls, coordinator.disk)
+    router.locks = Locks(spanning, txn_coordinator, participant, recalls)
+    coordinator.own.flags |= Ability.KEY_LOCKS | LOCKS_IN_USE
+    coordinator.calls.locked_among = recalls.locked_among
+    coordinator.quorums.on_lock = recalls.read_again
+    blocking.when_free, blocking.is_for_txn_coordinator = recalls.when_free, spanning.is_for_txn_coordinator

@@ -169,8 +169,8 @@ class Coordinator:
         self.eviction.garbage.check_replicas()
         self.turn.soon(self.parking.retry)
         self.turn.soon(self.blocking.reroute)
-        if (loans := self.router.loans) is not None and loans.borrower.is_busy:
-            loans.borrower.wake()
+        if (locks := self.router.locks) is not None and locks.txn_coordinator.is_busy:
+            locks.txn_coordinator.wake()
 
     def tick(self) -> None:
         """Do the periodic work. Called a few times a second, inside a turn."""
@@ -191,8 +191,8 @@ class Coordinator:
         self.unsettled.tick()
         self.repair.tick()
         self.moves.tick()
-        if self.router.loans is not None:
-            self.router.loans.tick()
+        if self.router.locks is not None:
+            self.router.locks.tick()
         self.walker.surveyor.windows.tick()
         self.parking.retry()
         self.read_your_writes.expire(self.turn.mono_s)
@@ -221,7 +221,7 @@ class Coordinator:
             or self.repair.is_under_way
             or self.moves.is_busy
             or self.load.in_flight
-            or (self.router.loans is not None and self.router.loans.is_busy)
+            or (self.router.locks is not None and self.router.locks.is_busy)
             or self.walker.surveyor.windows.is_used
         )
 

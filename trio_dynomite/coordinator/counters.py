@@ -13,16 +13,16 @@ class Counters:
     """Requests that did not run, because of a limit or a level that cannot be reached."""
     read_repairs: int = 0
     spanning: int = 0
-    """Requests of this node's clients that went to the borrower."""
+    """Requests of this node's clients that went to the transaction coordinator."""
     spanning_s: float = 0.0
     """The time that they took."""
-    loan_waits: int = 0
-    """Other commands that waited here for a lent key."""
-    loan_wait_s: float = 0.0
-    borrowed: int = 0
-    """Keys that this node has borrowed."""
+    lock_waits: int = 0
+    """Other commands that waited here for a locked key."""
+    lock_wait_s: float = 0.0
+    locked: int = 0
+    """Keys that this node has locked."""
     trials: int = 0
-    """Runs on the borrower that were undone, because scripts needed more keys."""
+    """Runs on the transaction coordinator that were undone, because scripts needed more keys."""
     out_of_memory: int = 0
     """Writes and scripts that were refused here with OOM."""
     internal_errors: int = 0

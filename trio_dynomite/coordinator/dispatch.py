@@ -2,7 +2,7 @@
 
 A write runs once, on the key's ready primary, which sends the effect to the other replicas. A read runs on
 this node's copy or the nearest one; at a quorum level it compares digests first. No request overtakes an
-earlier one of its lane, or uses a lent key.
+earlier one of its lane, or uses a locked key.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from trio_dynomite.coordinator.limits.deadlines import Deadlines
 from trio_dynomite.coordinator.limits.eviction import Eviction
 from trio_dynomite.coordinator.limits.full_disk import FullDisk
 from trio_dynomite.coordinator.limits.load import Load
-from trio_dynomite.coordinator.loans.parts import Loans
+from trio_dynomite.coordinator.locks.parts import Locks
 from trio_dynomite.coordinator.long_replies import LongReplies
 from trio_dynomite.coordinator.long_restores import LongRestores
 from trio_dynomite.coordinator.multi_key import atomic, scatter
@@ -71,18 +71,18 @@ class Dispatcher:
     written_keys: WrittenKeys = field(init=False)
     long_restores: LongRestores = field(init=False)
     walker: Walker = field(init=False)
-    loans: Loans | None = None
-    """None if the storage cannot keep loans. Nodes that differ in this refuse each other."""
+    locks: Locks | None = None
+    """None if the storage cannot keep key locks. Nodes that differ in this refuse each other."""
     store: Store = field(init=False)
-    lent: dict[bytes, int] = field(init=False)
-    """Empty unless keys are on loan."""
+    locked: dict[bytes, int] = field(init=False)
+    """Empty unless keys are locked."""
     backend: Backend = field(init=False)
     submit: Callable[[CommandSpec, list[bytes], Caller], bytes | None] = field(init=False)
     submit_to: Callable[[ReplicaSet, CommandSpec, list[bytes], Caller], bytes | None] = field(init=False)
     """Both as in `Router`. They are the backend's; with records in memory, a request saves that call."""
 
     def __attrs_post_init__(self) -> None:
-        self.store, self.lent = self.keyspace.store, self.keyspace.store.watched.lent
+        self.store, self.locked = self.keyspace.store, self.keyspace.store.watched.locked
         self.backend, self.submit, self.submit_to = Backend(self), self.dispatch, self.dispatch_to
 
     def use(self, backend: Backend) -> None:
@@ -96,7 +96,7 @@ class Dispatcher:
         if spec.routing is Routing.KEY:
             if spec.blocking is not None:
                 return self.blocking.submit(spec, args, caller)
-            submit = self._submit_without_loans if self.loans is None else self.loans.spanning.submit
+            submit = self._submit_without_locks if self.locks is None else self.locks.spanning.submit
             return submit(spec, args, caller, script_of(self.keyspace, spec, args))
         if spec.routing is Routing.KEYSPACE:
             return keyspace_commands.submit(self.walker, spec, args, caller)
@@ -110,7 +110,7 @@ class Dispatcher:
             if spec.waits_if is not None and spec.waits_if(args):
                 return self.long_restores.submit(replica_set, spec, args, caller)
             if replica_set.is_ready and not ((lanes := caller.lanes) and lanes.hold(replica_set)):
-                if self.lent and self.loans and self.loans.recalls.holds(replica_set, spec, args, caller):
+                if self.locked and self.locks and self.locks.recalls.holds(replica_set, spec, args, caller):
                     return None
                 if self.eviction.is_limited and (refusal := self.disk.refusal(spec, args)) is not None:
                     return refusal
@@ -131,7 +131,7 @@ class Dispatcher:
                 caller.wait_for(batch, need, reply)
                 return None
         elif replica_set.serves and not ((lanes := caller.lanes) and lanes.hold_read(replica_set)):
-            if self.lent and self.loans and self.loans.recalls.holds(replica_set, spec, args, caller):
+            if self.locked and self.locks and self.locks.recalls.holds(replica_set, spec, args, caller):
                 return None
             if not caller.read_level:
                 if self.read_repair is not None:
@@ -194,11 +194,11 @@ class Dispatcher:
         self, spec: CommandSpec, args: list[bytes], caller: Caller, script: bytes
     ) -> bytes | None:
         """As in `Router`."""
-        if self.loans is None:
-            return self.backend.joint_refusal or self._submit_without_loans(spec, args, caller, script)
-        return self.loans.spanning.submit(spec, args, caller, script)
+        if self.locks is None:
+            return self.backend.joint_refusal or self._submit_without_locks(spec, args, caller, script)
+        return self.locks.spanning.submit(spec, args, caller, script)
 
-    def _submit_without_loans(
+    def _submit_without_locks(
         self, spec: CommandSpec, args: list[bytes], caller: Caller, script: bytes
     ) -> bytes | None:
         if spec is SPAN:
@@ -210,19 +210,19 @@ class Dispatcher:
 
     def may_span(self, request: Request) -> bool:
         """As in `Router`."""
-        return self.loans is not None and self.loans.spanning.may_span(request)
+        return self.locks is not None and self.locks.spanning.may_span(request)
 
     def submit_alone(self, request: Request) -> bytes | None:
         """As in `Router`."""
-        if self.loans is None:
+        if self.locks is None:
             return self.submit(request.spec, request.args, request)
-        return self.loans.spanning.submit_alone(request)
+        return self.locks.spanning.submit_alone(request)
 
     @property
-    def may_borrow(self) -> bool:
+    def may_lock(self) -> bool:
         """As in `Router`."""
-        return self.loans is not None
+        return self.locks is not None
 
     def are_free(self, keys: list[bytes]) -> bool:
         """As in `Router`."""
-        return self.loans is None or self.loans.recalls.are_free(keys)
+        return self.locks is None or self.locks.recalls.are_free(keys)

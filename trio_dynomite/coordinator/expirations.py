@@ -43,7 +43,7 @@ class Expirations:
     def emptied(self, key: bytes, horizon: int) -> None:
         """End the expiry time of a collection without elements, if this node is its primary."""
         replica_set = self.table.of_key(key)
-        if replica_set.is_ready and key not in self.keyspace.store.watched.lent:
+        if replica_set.is_ready and key not in self.keyspace.store.watched.locked:
             self.executor.collect(replica_set, replica_set.batch)
             self.keyspace.end_expiry(key, horizon)
 

@@ -30,7 +30,7 @@ class PeerCalls:
     walker: Walker
     unsettled: WriteGate
     update_time: Callable[[], None]
-    lent_among: Callable[[Peer, Sequence[bytes | list[bytes]]], list[int]] = lambda peer, questions: []
+    locked_among: Callable[[Peer, Sequence[bytes | list[bytes]]], list[int]] = lambda peer, questions: []
     """As in `Recalls`."""
 
     def serve(self, acceptor: Acceptor, asked: list[RunEntry]) -> None:

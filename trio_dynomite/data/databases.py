@@ -4,7 +4,7 @@ In database 0 the name is the key itself. In others the database precedes the ke
 applies in database 0 to a key that looks like such a name. Code that merges, moves or stores records handles
 names only. A name has the same position on the ring as its key (`topology/partitioner.py`).
 
-Each datacenter also has a **hidden** database, whose number has ten digits, for `coordinator/loans/`. Its
+Each datacenter also has a **hidden** database, whose number has ten digits, for `coordinator/locks/`. Its
 keys are names, so a hidden record has the position of the key that it is about.
 """
 
@@ -61,6 +61,6 @@ def hidden_prefix(datacenter: str) -> bytes:
     return prefix_of(HIDDEN + crc32(datacenter.encode()))
 
 
-def journal_of(datacenter: str) -> bytes:
-    """Return the name of a datacenter's journal. What follows the prefix is the name of no key."""
+def commit_log_of(datacenter: str) -> bytes:
+    """Return the name of a datacenter's commit log. What follows the prefix is the name of no key."""
     return hidden_prefix(datacenter) + prefix_of(0) + b"journal"

@@ -21,7 +21,8 @@ cdef class Core:
     cdef public bint is_gated  # whether replies must wait for storage (`storage/gate.py`)
     cdef public bint is_congested  # as in the store
     cdef public object when_here, when_writable, is_wary  # the store's
-    cdef public bint is_wide  # whether quorum writes of several keys are for the borrower (`loans/spanning.py`)
+    # Whether quorum writes of several keys are for the transaction coordinator (`locks/spanning.py`).
+    cdef public bint is_wide
     cdef public object show  # for MONITOR: called with a session and the requests that the core has taken; or None
     cdef list unshown  # the arguments for those calls
     cdef public double read_chance  # `repair.read_chance`

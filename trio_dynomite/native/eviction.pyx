@@ -35,7 +35,7 @@ cdef class Evictor(Judge):
             return False
         if mark_size(key_of(entry), entry.key_size) == HIDDEN_MARK:
             return False  # a hidden name, whose database has ten digits
-        if self.keyspace.is_lent(key_of(entry), entry.key_size):
+        if self.keyspace.is_locked(key_of(entry), entry.key_size):
             if self.owner.is_held((<const char*>key_of(entry))[:entry.key_size]):
                 return False
         if entry.form & IS_OBJECT:

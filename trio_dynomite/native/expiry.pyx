@@ -67,7 +67,7 @@ cdef class Calendar:
         cdef Item item
         self.keyspace.look_at_watchers(store)
         while strings_max > 0 and len(others) < others_max and self._take(now_ms, &item):
-            if item.entry.form & IS_OBJECT or self.keyspace.is_lent(key_of(item.entry), item.entry.key_size):
+            if item.entry.form & IS_OBJECT or self.keyspace.is_locked(key_of(item.entry), item.entry.key_size):
                 others.append(key_of(item.entry)[:item.entry.key_size])
                 continue
             strings_max -= 1

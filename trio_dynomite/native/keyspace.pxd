@@ -28,7 +28,7 @@ cdef class Keyspace:
     cdef public uint64_t misses
     cdef size_t string_max
     cdef list written  # the store's list; None while nobody watches any key
-    cdef dict awaited, tracked, prefixes, lent  # as in `storage/watched.py`
+    cdef dict awaited, tracked, prefixes, locked  # as in `storage/watched.py`
     cdef bint is_followed
     cdef bint may_lack_horizons  # as in `storage/store.py`
     cdef int event_classes  # the enabled ones
@@ -36,7 +36,7 @@ cdef class Keyspace:
 
     cdef int look_at_watchers(self, object store) except -1
     cdef bint is_awaited(self, const uint8_t* key, size_t size) except -1
-    cdef bint is_lent(self, const uint8_t* key, size_t size) except -1
+    cdef bint is_locked(self, const uint8_t* key, size_t size) except -1
     cdef bint is_due(self, int slot, const uint8_t* key, size_t size) except -1
     cdef int note(self, const uint8_t* key, size_t size) except -1
     cdef int event(self, int event_class, str name, const uint8_t* key, size_t size) except -1

@@ -154,7 +154,7 @@ cdef class Keyspace:
     cdef int look_at_watchers(self, object store) except -1:
         """Read which keys are watched, and who counts their uses. Only Python code changes that."""
         watched, self.usage = store.watched, store.usage
-        self.written, self.lent = store.written, watched.lent
+        self.written, self.locked = store.written, watched.locked
         self.may_lack_horizons = store.may_lack_horizons
         if self.written is not None:
             self.awaited, self.tracked, self.prefixes = watched.awaited, watched.tracked, watched.prefixes
@@ -165,9 +165,9 @@ cdef class Keyspace:
         """Whether a blocked command waits for a key."""
         return self.written is not None and len(self.awaited) and key[:size] in self.awaited
 
-    cdef bint is_lent(self, const uint8_t* key, size_t size) except -1:
-        """Whether no command may read or write a key here now, because it is on loan."""
-        return len(self.lent) and key[:size] in self.lent
+    cdef bint is_locked(self, const uint8_t* key, size_t size) except -1:
+        """Whether no command may read or write a key here now, because it is locked."""
+        return len(self.locked) and key[:size] in self.locked
 
     cdef bint is_due(self, int slot, const uint8_t* key, size_t size) except -1:
         """Whether a key may have expired without its event so far."""

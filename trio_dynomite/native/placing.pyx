@@ -154,8 +154,8 @@ cdef class Placer:
     cdef ReplicaSet _replica_set_of_keys(self, Request* request):
         cdef Place place
         cdef int at = request.first, replica_set
-        while at <= request.last and self.keyspace.lent:
-            if self.keyspace.is_lent(request.args[at], request.sizes[at]):
+        while at <= request.last and self.keyspace.locked:
+            if self.keyspace.is_locked(request.args[at], request.sizes[at]):
                 return None
             at += request.step
         at = request.first

@@ -64,7 +64,7 @@ class CountKeys(Survey):
     name = b"count"
     database: int = 0
     without: tuple[bytes, ...] = ()
-    """Names in this stretch and database that do not count. It needs `Ability.LOANS`."""
+    """Names in this stretch and database that do not count. It needs `Ability.KEY_LOCKS`."""
 
 
 class RandomKey(Survey):
@@ -580,15 +580,16 @@ class KeepWrites(NodeCall):
     author: int = 0
 
 
-# Loans (`coordinator/loans/`).
-# These calls need `Ability.LOANS`. The answer None asks to try again; bytes are the ticket of a newer loan.
+# Key locks (`coordinator/locks/`).
+# These calls need `Ability.KEY_LOCKS`. The answer None asks to try again; bytes are the fencing token of a
+# newer lock.
 
 
 class Copy(Fields):
-    """A key in `Lent`."""
+    """A key in `LockedKeys`."""
 
     record: bytes | None
-    """Its encoded record; empty if there is none. None: the borrower's copy, after `changes`."""
+    """Its encoded record; empty if there is none. None: the caller's copy, after `changes`."""
     flush_stamp: bytes
     horizon: bytes
     is_inherited: bool
@@ -600,28 +601,28 @@ class Copy(Fields):
     digest: int = 0
     """That of the record, if there are changes."""
     uses: tuple[int | None, int] | None = None
-    """Its LFU counter (None: another policy) and idle seconds, if the lender tracks uses."""
+    """Its LFU counter (None: another policy) and idle seconds, if the participant tracks uses."""
     may_lack_horizons: bool = False
-    """As in the lender's `Store`."""
+    """As in the participant's `Store`."""
 
 
-class Lent(Fields):
-    """Answers `Borrow`."""
+class LockedKeys(Fields):
+    """Answers `LockKeys`."""
 
     stamp: bytes
     """Later than all records of the keys."""
     is_full: bool
-    """The lender has no memory for writes."""
+    """The participant has no memory for writes."""
     copies: list[Copy]
     refusals: dict[bytes, str] = {}
-    """The keys that its storage cannot have, with the errors. If there are any, nothing was lent."""
+    """The keys that its storage cannot have, with the errors. If there are any, nothing was locked."""
 
 
-class Borrow(NodeCall):
-    """Asks for keys of one replica set. `digests` are those of the borrower's earlier copies, or 0."""
+class LockKeys(NodeCall):
+    """Asks for keys of one replica set. `digests` are those of the caller's earlier copies, or 0."""
 
-    name, answer_form = b"borrow", Lent
-    ticket: bytes
+    name, answer_form = b"borrow", LockedKeys
+    fencing_token: bytes
     keys: list[bytes]
     digests: list[int]
 
@@ -632,7 +633,7 @@ class Applied(Fields):
     gaps: list[bytes]
     """The keys whose versions are not those that the effects build on."""
     unlent: list[bytes]
-    """The keys without a loan."""
+    """The keys without a lock."""
     is_full: bool
 
 
@@ -644,23 +645,23 @@ class Apply(NodeCall):
     bodies: list[bytes]
 
 
-class GiveBack(NodeCall):
-    """Ends the loans of keys of one replica set. The answer is True."""
+class UnlockKeys(NodeCall):
+    """Ends the locks of keys of one replica set. The answer is True."""
 
     name = b"give back"
-    ticket: bytes
+    fencing_token: bytes
     keys: list[bytes]
     kept: list[bytes] = []
-    """Those of which the borrower keeps its copy."""
+    """Those of which the transaction coordinator keeps its copy."""
 
 
 class Recall(NodeCall):
-    """Asks the borrower to give back keys. The answer is True when it has."""
+    """Asks the transaction coordinator to unlock keys. The answer is True when it has."""
 
     name = b"recall"
     keys: list[bytes]
     only_changed: bool = False
-    """Only the keys with effects that their lender lacks. The others follow when no request needs them."""
+    """Only the keys whose participant lacks effects. The others follow when no request needs them."""
 
 
 def _subclasses(base: Any) -> list[Any]:

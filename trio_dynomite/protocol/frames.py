@@ -63,7 +63,7 @@ class Ability(enum.IntEnum):
     PARTS = 1 << 19  # the node compares a huge slot part by part
     # Groups with any commands on keys of one replica set, and groups of reads at any level.
     ANY_GROUPS = 1 << 20
-    LOANS = 1 << 21  # loans, and requests on keys of several primaries; all nodes of a cluster or none
+    KEY_LOCKS = 1 << 21  # locks, and requests on keys of several primaries; all nodes of a cluster or none
     SMALL_KEYS = 1 << 25  # its strings take the memory that they take in the native core
 
 
@@ -92,9 +92,8 @@ BASELINE = sum([1 << bit for bit in (0, 1, 6, 10, 12, 15, 23, 24, 28, 29)])
 """The bits that every node of 0.3.0 reports, and still tests in its peers: groups, databases, passing over
 handicaps, mixed digests, deltas, stamps, Sentinel, partial horizons, cluster maps and whole slots. A node
 that lacks one is refused (`links/versions.py`)."""
-LOANS_IN_USE = 1 << 22
-"""Sent with `Ability.LOANS`, and never read. Peers of 0.3.0 then admit no older node, which would ignore
-loans."""
+LOCKS_IN_USE = 1 << 22
+"""Sent with `Ability.KEY_LOCKS`, never read. Peers of 0.3.0 then admit no node that would ignore locks."""
 
 
 class Kind(enum.IntEnum):

@@ -150,7 +150,7 @@ def arrange(
     """Choose an end for each listing. Return None if there is none, or the transaction must be divided."""
     places = [at for at, (spec, _) in enumerate(requests) if spec.routing is Routing.KEYSPACE]
     is_divided = any([spec.is_module or (spec.write and not is_on_keys(spec)) for spec, _ in requests])
-    if is_divided or not (places and coordinator.router.may_borrow):
+    if is_divided or not (places and coordinator.router.may_lock):
         return None
     writes = dict(_written(requests, databases, number_of))
     first, last = min(writes, default=len(requests)), max(writes, default=-1)

@@ -29,8 +29,8 @@ from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.coordinator.all_keys.in_scripts import (
     LISTING,
-    list_borrowed,
     list_keys,
+    list_locked,
     tagged_key,
     why_incomplete,
 )
@@ -71,8 +71,8 @@ def host_scripts(server: Server) -> ScriptHost:
         return None if refusal is None else refusal.reply
 
     def touch(spec: CommandSpec, args: list[bytes]) -> str | None:
-        # On the copies of the borrower, a script may use any key.
-        if not server.script_is_on_loans and (refusal := _why_not_here(coordinator, spec, args)) is not None:
+        # On the copies of the transaction coordinator, a script may use any key.
+        if not server.script_holds_locks and (refusal := _why_not_here(coordinator, spec, args)) is not None:
             raise (OutOfReachError if coordinator.keyspace.reach is None else ElsewhereError)(refusal)
         # As in Redis, a script that has begun to write may finish.
         if (
@@ -223,9 +223,9 @@ def _about_the_node(server: Server, spec: CommandSpec, args: list[bytes], resp: 
             return bulk(args[1])
         case "info":
             return server.info_for_script(server, args, resp)
-        case name if name in LISTING and server.script_is_on_loans:
+        case name if name in LISTING and server.script_holds_locks:
             copies, database = server.scripts.keyspace, server.scripts.calls.database
-            return list_borrowed(server.coordinator.walker.surveyor, copies, spec, args, database, resp)
+            return list_locked(server.coordinator.walker.surveyor, copies, spec, args, database, resp)
         case name if name in LISTING:
             return list_keys(
                 server.coordinator.walker.surveyor, spec, args, server.scripts.calls.database, resp
@@ -254,6 +254,6 @@ def _publish_later(server: Server, call: Publish, deliver: Callable[[bytes, byte
         server.audience.send(call)
         deliver(call.channel, call.message)
 
-    # The borrower holds it until its commit.
-    replica_set = None if server.script_is_on_loans else coordinator.executor.replica_set
+    # The transaction coordinator holds it until its commit.
+    replica_set = None if server.script_holds_locks else coordinator.executor.replica_set
     server.scripts.undo.hold(partial(coordinator.messages.add, replica_set, publish))

@@ -266,8 +266,8 @@ class NativeServer:
         if table.ring is not self._ring:
             self._ring = table.ring
             _set_ring(self.core, table, self.server.coordinator.sender)
-            loans = self.server.coordinator.router.loans
-            self.core.is_wide = loans is not None and loans.spanning.is_wide
+            locks = self.server.coordinator.router.locks
+            self.core.is_wide = locks is not None and locks.spanning.is_wide
 
     def catch_up(self) -> None:
         """Count what the core has run since the last time."""
@@ -320,9 +320,9 @@ def _prepare(
         if session is not None:
             if server.modes & MONITORED and spec.name in RUNS_SCRIPTS:
                 return None  # it must be shown before its commands are
-            loans = server.coordinator.router.loans
-            if loans and script_of(server.coordinator.keyspace, spec, args) and loans.spanning.may_stray():
-                return None  # it may have to go on to the borrower
+            locks = server.coordinator.router.locks
+            if locks and script_of(server.coordinator.keyspace, spec, args) and locks.spanning.may_stray():
+                return None  # it may have to go on to the transaction coordinator
             if server.scripts.is_new(spec.name, args):
                 return None  # all nodes get it when it is submitted
             if why_not_call(session, spec, args) or server.functions.may_be_outdated(session, spec, args):

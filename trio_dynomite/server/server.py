@@ -317,8 +317,8 @@ class Server:
         refusals.log("client.tls_failed", address=address, reason=reason)
 
     @property
-    def script_is_on_loans(self) -> bool:
-        """Whether the running script works on the borrower's copies, and not on this node's own."""
+    def script_holds_locks(self) -> bool:
+        """Whether the running script works on the transaction coordinator's copies, not this node's own."""
         return self.scripts.keyspace is not self.coordinator.keyspace
 
     def script_runs(self, spec: CommandSpec, args: list[bytes]) -> None:

@@ -482,8 +482,8 @@ class Session(Paced):
             if spec is not None and spec.takes(len(args)) and pause.holds(self, spec, args):
                 held = spec
                 return lambda: pause.holds(self, held, args)
-        loans = self.server.coordinator.router.loans if self.lanes.joints else None
-        if loans and not loans.spanning.may_follow(self.lanes, find(args)):
+        locks = self.server.coordinator.router.locks if self.lanes.joints else None
+        if locks and not locks.spanning.may_follow(self.lanes, find(args)):
             return lambda: self.lanes.joints
         if self.unanswered.kinds and self._queue and self._announces_too_early(args):
             return lambda: self._queue
@@ -513,8 +513,8 @@ class Session(Paced):
         spec = find(args)
         if spec is None or not spec.takes(len(args)):
             return False
-        loans = self.server.coordinator.router.loans
-        if loans and loans.spanning.are_at_borrower(self.lanes, len(self._queue)):
+        locks = self.server.coordinator.router.locks
+        if locks and locks.spanning.are_at_txn_coordinator(self.lanes, len(self._queue)):
             return False
         if self.transaction is None:
             return self.unanswered.hold_requests(self.server.coordinator.router, [(spec, args)])

@@ -53,7 +53,7 @@ def expire_keys(
 def expire_key(store: Store, key: bytes, now_ms: int, fields_max: int | None = None) -> tuple[int, int]:
     """Remove what has expired of one key, or plan the next check. Return how many fields were removed, and
     the earliest expiry time of the others, or 0."""
-    if key in store.hidden.loans:  # the borrower may have changed its expiry time
+    if key in store.hidden.locks:  # the transaction coordinator may have changed its expiry time
         store.check_again(key, now_ms + 1)
         return 0, 0
     return _expire(store, key, now_ms, fields_max)
@@ -66,9 +66,10 @@ def is_overdue(store: Store, key: bytes, now_ms: int) -> bool:
     return record[VALUE] is not None and (0 < record[EXPIRES] <= now_ms or 0 < fields_ms <= now_ms)
 
 
-def expire_before_loan(store: Store, key: bytes, now_ms: int) -> None:
-    """Remove what has expired of a key that is about to be lent, perhaps again. Only now can the borrower
-    have no later version, and a key that it uses all the time would never expire otherwise."""
+def expire_before_lock(store: Store, key: bytes, now_ms: int) -> None:
+    """Remove what has expired of a key that is about to be locked, perhaps again. Only now can the
+    transaction coordinator have no later version, and a key that it uses all the time would never expire
+    otherwise."""
     if store.expires_actively and is_overdue(store, key, now_ms):
         _expire(store, key, now_ms, FIELDS_A_SLICE)
 

@@ -1,7 +1,7 @@
-"""The hidden records of a store that have a value: loans and journals (`coordinator/loans/`).
+"""The hidden records of a store that have a value: locks and commit logs (`coordinator/locks/`).
 
 They are stored, replicated and repaired like any others. This index lets the node leave them out of every
-count, and find the lent keys without reading a record.
+count, and find the locked keys without reading a record.
 """
 
 from collections.abc import Callable
@@ -15,8 +15,8 @@ class Hidden:
 
     records: dict[bytes, tuple[int, int]] = field(factory=dict)
     """The slot and the timestamp of each name."""
-    loans: dict[bytes, float] = field(factory=dict)
-    """The keys that are on loan in this datacenter, as `coordinator/loans/recalls.py` keeps them."""
+    locks: dict[bytes, float] = field(factory=dict)
+    """The keys that are locked in this datacenter, as `coordinator/locks/recalls.py` keeps them."""
     on_change: Callable[[bytes, bool], None] = lambda name, has_value: None
     """Called with a name that was written or removed."""
 

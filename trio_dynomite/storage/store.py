@@ -470,7 +470,7 @@ class Store(Listing):
             self.on_record(key, old, record)
         is_over_plain = old is None or (old[STAMP] < stamp and not old[EXPIRY] and old[COUNTS] is None)
         if is_over_plain and extra is None and not expiry and stamp > absent_at:
-            self.put(slot, key, stamp, value, 0)  # loans, and most of what an empty node learns
+            self.put(slot, key, stamp, value, 0)  # locks, and most of what an empty node learns
             return True
         if old is None:
             old = tombstone(self.flush_stamps[slot] if horizon_there >= horizon else absent_at)
@@ -510,14 +510,14 @@ class Store(Listing):
         self.patches.undo(key, record[STAMP])
         self.set(slot, key, record, before)
 
-    def lend(self, slot: int, key: bytes, record: Record) -> Record | None:
+    def lock_keys(self, slot: int, key: bytes, record: Record) -> Record | None:
         """Put another node's record at `key` for one command that reads it. Return the own record."""
         own = self.records[slot].get(key)
         self.records[slot][key] = record
         return own
 
     def take_back(self, slot: int, key: bytes, own: Record | None) -> None:
-        """Restore the own record after `lend`."""
+        """Restore the own record after `lock_keys`."""
         if own is None:
             del self.records[slot][key]
         else:

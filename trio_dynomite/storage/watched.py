@@ -28,9 +28,9 @@ class Watched:
     """Has the keys in the caches of clients. They count in all databases."""
     prefixes: dict[bytes, Any] = field(factory=dict)
     """Has the prefixes of such keys."""
-    lent: dict[bytes, int] = field(factory=dict)
-    """Has the names that the core must leave to Python, for reads as well: they are on loan, commands wait
-    for them, or they have a trail (`coordinator/loans/`). This holds also while no keys are listed."""
+    locked: dict[bytes, int] = field(factory=dict)
+    """Has the names that the core must leave to Python, for reads as well: they are locked, commands wait
+    for them, or they have a trail (`coordinator/locks/`). This holds also while no keys are listed."""
     followers: Set[object] = frozenset()
     """The peers that want all written keys."""
     is_scanned: bool = False
@@ -46,12 +46,12 @@ class Watched:
         return bool(self.followers or self.is_scanned or self.recount) or self.unsaved is not None
 
     def mark(self, names: Iterable[bytes]) -> None:
-        """Add names to `lent`, which counts them."""
-        count_up(self.lent, names)
+        """Add names to `locked`, which counts them."""
+        count_up(self.locked, names)
 
     def unmark(self, names: Iterable[bytes]) -> None:
         """Take back one `mark`."""
-        count_down(self.lent, names)
+        count_down(self.locked, names)
 
 
 def count_up(counts: dict[bytes, int], names: Iterable[bytes]) -> None:

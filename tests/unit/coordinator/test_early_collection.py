@@ -1,4 +1,4 @@
-"""Counts survive a partial horizon that comes between two steps of a loan, a round or a failover."""
+"""Counts survive a partial horizon that comes between two steps of a lock, a round or a failover."""
 
 from random import Random
 
@@ -9,7 +9,7 @@ from tests.unit.simulated.spanning import Cluster
 from trio_dynomite.cluster.recovery.collector import Collector
 from trio_dynomite.config.settings import Limits, Repair
 from trio_dynomite.coordinator.limits.garbage import EarlyCollection
-from trio_dynomite.coordinator.loans import trails
+from trio_dynomite.coordinator.locks import trails
 from trio_dynomite.data.stamp import is_partial
 from trio_dynomite.model import Level
 from trio_dynomite.storage.memory import NativeStore
@@ -63,7 +63,7 @@ def test_early_tombstone_collection_keeps_increments_of_a_key_that_is_locked_mea
         patch.setattr(owner, step, lambda self: held.append(self))
         cluster.run_until(lambda: held)
     replies = client.send("MULTI", f"HINCRBY $a {fields[0]} 1", "SET $b 1", "SET $c 1", "EXEC")
-    cluster.run_until(lambda: key in coordinator.store.hidden.loans)
+    cluster.run_until(lambda: key in coordinator.store.hidden.locks)
     coordinator.turn.soon(getattr(held[0], step))
     made.run_for(1.0)
     assert replies[-1][0] == 1
@@ -139,9 +139,9 @@ def test_changes_kept_for_large_values_after_transactions_take_bounded_memory(
     client, key = cluster.client(level=QUORUM), cluster.keys["$a"]
     writes = [f"SET {{{key.decode()}}}{number} {'v' * 17_000}" for number in range(4)]
     client("MULTI", *writes, "SET $b 1", "EXEC")
-    cluster.run_until(lambda: not cluster.has_loans)
+    cluster.run_until(lambda: not cluster.has_locks)
     client.all(*3 * writes)
-    kept = made.nodes[cluster.primary(key)].coordinator.router.loans.lender.trails.of_key.values()
+    kept = made.nodes[cluster.primary(key)].coordinator.router.locks.participant.trails.of_key.values()
     assert 50_000 < sum([len(body) for trail in kept for body in trail.bodies]) <= 100_000
 
 

@@ -7,8 +7,8 @@ import msgspec
 import pytest
 
 from trio_dynomite.cluster.replication.replica import Replica
-from trio_dynomite.coordinator.loans.journal import Journal
-from trio_dynomite.data.databases import journal_of
+from trio_dynomite.coordinator.locks.commit_log import CommitLog
+from trio_dynomite.data.databases import commit_log_of
 from trio_dynomite.data.record import VALUE
 from trio_dynomite.model import Level
 from trio_dynomite.testing.connection import Connection
@@ -109,28 +109,28 @@ def test_no_part_of_a_transaction_is_sent_while_its_only_transaction_log_is_not_
     has_servers: bool, racks: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     simulation, other, *keys = rack_of_two(has_servers=has_servers, racks=racks)
-    journal = journal_of("d1")
-    borrower, lender = sorted(
+    commit_log = commit_log_of("d1")
+    txn_coordinator, participant = sorted(
         [simulation.nodes[A], simulation.nodes[other]],
-        key=lambda node: not node.coordinator.table.of_key(journal).is_primary,
+        key=lambda node: not node.coordinator.table.of_key(commit_log).is_primary,
     )
-    store, commit = borrower.coordinator.store, Journal.commit
+    store, commit = txn_coordinator.coordinator.store, CommitLog.commit
 
     def writing(*args: Any) -> None:
         commit(*args)
-        space_of(simulation, borrower.name).fill()
+        space_of(simulation, txn_coordinator.name).fill()
         if has_servers:
-            borrower.server.pause(0.3)  # so that the refusal comes after the next wave
+            txn_coordinator.server.pause(0.3)  # so that the refusal comes after the next wave
 
-    monkeypatch.setattr(Journal, "commit", writing)
-    Connection.open(borrower, Level.DC_ONE).send(
+    monkeypatch.setattr(CommitLog, "commit", writing)
+    Connection.open(txn_coordinator, Level.DC_ONE).send(
         [[b"MSETNX", keys[0], b"v", keys[1], b"v"]], [lambda _: None]
     )
     simulation.run_for(5.0)
 
     assert store.health.has_unstored
-    (key,) = [key for key in keys if lender.coordinator.table.of_key(key).is_primary]
-    assert record_on(lender.coordinator)(key)[VALUE] is None
+    (key,) = [key for key in keys if participant.coordinator.table.of_key(key).is_primary]
+    assert record_on(participant.coordinator)(key)[VALUE] is None
 
 
 def test_only_transaction_log_keeps_the_part_that_its_own_storage_server_refuses(
@@ -138,7 +138,7 @@ def test_only_transaction_log_keeps_the_part_that_its_own_storage_server_refuses
 ) -> None:
     """A server that is nearly full refuses a large write, and takes the next small one."""
     simulation, other, *keys = rack_of_two(has_servers=True)
-    is_first = simulation.nodes[A].coordinator.table.of_key(journal_of("d1")).is_primary
+    is_first = simulation.nodes[A].coordinator.table.of_key(commit_log_of("d1")).is_primary
     name, (own, foreign) = (A, keys[::-1]) if is_first else (other, keys)
     server, replies = simulation.nodes[name].server, list[bytes]()
     answer, apply = type(server)._answer, Replica.merge_effects

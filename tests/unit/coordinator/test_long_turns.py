@@ -16,10 +16,10 @@ pytestmark = pytest.mark.usefixtures("few_slots")
 
 
 def slowly(cluster: Cluster, work: Callable[..., Any]) -> Callable[..., Any]:
-    """Return a function that keeps the borrower busy for half a second."""
+    """Return a function that keeps the transaction coordinator busy for half a second."""
 
     def slow(*args: Any) -> Any:
-        cluster.simulation.nodes[cluster.borrower].keep_busy(0.501)
+        cluster.simulation.nodes[cluster.txn_coordinator].keep_busy(0.501)
         cluster.simulation.run_for(0.5)
         time.sleep(0.011)  # the core asks for the time only after 10 ms by its own clock
         return work(*args)
@@ -34,7 +34,7 @@ def test_key_set_after_a_slow_write_gets_its_full_ttl(
     is_forwarded: bool, slow: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     cluster = started()
-    client, spec = cluster.client("" if is_forwarded else cluster.borrower), SPECS[b"spop"]
+    client, spec = cluster.client("" if is_forwarded else cluster.txn_coordinator), SPECS[b"spop"]
     assert spec.handler is not None
     monkeypatch.setattr(spec, "handler", slowly(cluster, spec.handler))
 
@@ -60,7 +60,7 @@ def test_key_set_after_a_slow_merge_of_replicated_writes_gets_its_full_ttl(
 ) -> None:
     cluster = started()
     simulation, client = cluster.simulation, cluster.client()
-    node, merge = simulation.nodes[cluster.borrower], Replica.merge_effects
+    node, merge = simulation.nodes[cluster.txn_coordinator], Replica.merge_effects
 
     def merge_effects(replica: Replica, *args: Any) -> Any:
         return (slowly(cluster, merge) if replica is node.coordinator.roster.replica else merge)(

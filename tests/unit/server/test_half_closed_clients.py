@@ -32,7 +32,7 @@ def test_half_closed_client_gets_an_available_element_from_a_blocking_pop(
     request_: str, has_element: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     cluster = started()
-    client, held = cluster.client(cluster.borrower), list[bool]()
+    client, held = cluster.client(cluster.txn_coordinator), list[bool]()
     if has_element:
         client("RPUSH $a x")
     replies = client.send(request_)
@@ -47,7 +47,7 @@ def test_half_closed_client_gets_an_available_element_from_a_blocking_pop(
 
 def test_half_closed_client_gets_replies_of_delayed_commands() -> None:
     cluster = started()
-    client, simulation = cluster.client(cluster.borrower), cluster.simulation
+    client, simulation = cluster.client(cluster.txn_coordinator), cluster.simulation
     session, blocking = client.connection.session, client.connection.node.coordinator.blocking
     replies = client.send("BLPOP $b 0.5", "RPUSH $a x", "BLPOP $a 0", "PING")
     simulation.run_for(0.49)

@@ -6,7 +6,7 @@ from typing import Any
 import hiredis
 from attrs import define, field
 
-from trio_dynomite.data.databases import journal_of
+from trio_dynomite.data.databases import commit_log_of
 from trio_dynomite.model import Level
 from trio_dynomite.testing.connection import Connection
 from trio_dynomite.testing.layouts import layout
@@ -55,8 +55,8 @@ class Cluster:
 
     def __attrs_post_init__(self) -> None:
         by_replica_set = {self._order(key): key for key in [b"key%d" % number for number in range(60)]}
-        # The borrower's own keys come last.
-        keys = sorted(by_replica_set.values(), key=lambda key: self.primary(key) == self.borrower)
+        # The transaction coordinator's own keys come last.
+        keys = sorted(by_replica_set.values(), key=lambda key: self.primary(key) == self.txn_coordinator)
         self.keys = dict(zip(("$a", "$b", "$c"), keys, strict=False))
 
     def _order(self, key: bytes) -> tuple[str, ...]:
@@ -67,8 +67,8 @@ class Cluster:
         return self._order(key)[0]
 
     @property
-    def borrower(self) -> str:
-        return self.primary(journal_of("dc1"))
+    def txn_coordinator(self) -> str:
+        return self.primary(commit_log_of("dc1"))
 
     @property
     def names(self) -> list[str]:
@@ -92,8 +92,8 @@ class Cluster:
         return sum([getattr(node.coordinator.counters, counter) for node in self.simulation.nodes.values()])
 
     @property
-    def has_loans(self) -> bool:
-        """Whether a node that is up has a loan or a journal."""
+    def has_locks(self) -> bool:
+        """Whether a node that is up has a lock or a commit log."""
         return any(
             [node.is_up and node.coordinator.store.hidden.records for node in self.simulation.nodes.values()]
         )

@@ -92,7 +92,7 @@ def test_record_of_a_cross_shard_transaction_is_readable_but_not_stored(store: R
     ks.set_at(b"k").add([b"own"])
     other.list_at(b"other").push([b"a", b"b"], left=False)
     guest = store.records[redis_slot(b"other")][b"other"]
-    own = store.lend(SLOT, b"k", guest)
+    own = store.lock_keys(SLOT, b"k", guest)
     assert list(ks.list_at(b"k")) == [b"a", b"b"]
     store.commit()
     store.take_back(SLOT, b"k", own)
@@ -101,7 +101,7 @@ def test_record_of_a_cross_shard_transaction_is_readable_but_not_stored(store: R
         ks.put(b"gone", b"x")
         ks.delete(b"gone")
         slot = redis_slot(absent)
-        store.take_back(slot, absent, store.lend(slot, absent, guest))
+        store.take_back(slot, absent, store.lock_keys(slot, absent, guest))
         assert ks.kind(absent) is None
     assert not litter(store)
 
@@ -274,13 +274,13 @@ def test_a_flush_deletes_few_keys_one_by_one_and_many_as_a_range(
 def test_key_that_is_due_while_locked_by_a_transaction_expires_after_the_unlock(store: RocksStore) -> None:
     store.put(SLOT, b"k", 1 << 40, b"v", NOW)
     store.commit()
-    store.hidden.loans[b"k"] = 0.0
+    store.hidden.locks[b"k"] = 0.0
     for now_ms in (NOW, NOW + 100):
         expire(store, now_ms, 10)
         store.commit()
     assert store.key_count(SLOT, SLOT) == 1
 
-    store.hidden.loans.clear()
+    store.hidden.locks.clear()
     expire(store, NOW + 200, 10)
     store.commit()
 

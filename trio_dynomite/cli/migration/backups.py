@@ -21,8 +21,8 @@ from trio_dynomite.cli.migration.entries import Entry, Item, Library
 from trio_dynomite.cluster.recovery.runs import was_wiped_without
 from trio_dynomite.commands.dump.dump import payload_of
 from trio_dynomite.commands.scripting.shared import LIBRARY, Shared
-from trio_dynomite.coordinator.loans.journal import effects_in
-from trio_dynomite.coordinator.loans.messages import Effect
+from trio_dynomite.coordinator.locks.commit_log import effects_in
+from trio_dynomite.coordinator.locks.messages import Effect
 from trio_dynomite.data.databases import is_hidden, split
 from trio_dynomite.data.effect import pack_record, unpack_record
 from trio_dynomite.data.record import COUNTS, STAMP, VALUE
@@ -180,7 +180,7 @@ def _items(backups: list[_Backup], now_ms: int) -> Iterator[Item]:
 
 
 def _committed(backups: list[_Backup]) -> dict[int, list[Effect]]:
-    """The effects in the newest journals, by slot: transactions that their keys' nodes may still lack."""
+    """The effects in the newest commit logs, by slot: transactions that their keys' nodes may still lack."""
     by_slot: dict[int, list[Effect]] = {}
     hidden = {(slot, name) for one in backups for name, (slot, _) in one.store.hidden.records.items()}
     for slot, name in sorted(hidden):

@@ -62,8 +62,8 @@ _LONG_BYTES = 1 << 20
 LATE_S = 0.1
 """If a digest takes longer, other replicas are asked instead."""
 LATE = -1
-LENT = 1
-"""In place of a digest: a key is on loan, so its record may be outdated."""
+LOCKED = 1
+"""In place of a digest: a key is locked, so its record may be outdated."""
 UNREADABLE = -2
 """In place of a digest: a record is in a damaged block, or storage has refused it."""
 LOST = object()

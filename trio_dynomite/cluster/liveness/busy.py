@@ -24,7 +24,7 @@ class LongScripts:
     busy_s: float = -inf
     """When this node last told its peers that it runs a long script."""
     sleeper_busy_s: float = -inf
-    """When a sleeping peer last said that. A request from here may wait for it at the borrower."""
+    """When a sleeping peer last said that. A request may wait for it at the transaction coordinator."""
 
     def peers_busy_s(self) -> float:
         """Return when a peer last said that it runs a long script."""

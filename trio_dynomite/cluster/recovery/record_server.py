@@ -9,7 +9,7 @@ from attrs import define
 
 from trio_dynomite.cluster.links.acceptor import Acceptor
 from trio_dynomite.cluster.links.frame_queue import keys_of
-from trio_dynomite.cluster.links.link import LENT, UNREADABLE
+from trio_dynomite.cluster.links.link import LOCKED, UNREADABLE
 from trio_dynomite.cluster.recovery.data_ring import DataRing
 from trio_dynomite.cluster.recovery.horizon import Horizons
 from trio_dynomite.cluster.recovery.parts import Parts
@@ -39,8 +39,8 @@ class RecordServer:
             for at, keys in enumerate(asked.keys):
                 if self.roster.store.is_unstored([keys] if isinstance(keys, bytes) else keys):
                     digests[at] = UNREADABLE
-        for at in self.roster.coordinator.calls.lent_among(self.acceptor.peer, asked.keys):
-            digests[at] = LENT
+        for at in self.roster.coordinator.calls.locked_among(self.acceptor.peer, asked.keys):
+            digests[at] = LOCKED
         self.acceptor.pipe.write(Digests(digests).encoded())
 
     def on_fetch(self, fetch: Fetch) -> None:

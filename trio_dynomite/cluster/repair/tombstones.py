@@ -148,7 +148,7 @@ class TombstoneCollection:
                 self.round = self._begin()
             return
         self.round.drop_broken()
-        # Effects that are newer than a loan may still come, with their original timestamps.
+        # Effects that are newer than a lock may still come, with their original timestamps.
         self.round.slots -= self.roster.store.hidden.slots_until(self.round.horizon)
         if not self.round.slots:
             self.round = None

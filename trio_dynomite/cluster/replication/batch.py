@@ -46,7 +46,7 @@ class Batch:
     """Called when no replica is outstanding, with whether all have acknowledged."""
     losses: int = 0
     origin: int = 0
-    """The id of the node that made the effects, if that is not their primary (`coordinator/loans/`)."""
+    """The id of the node that made the effects, if that is not their primary (`coordinator/locks/`)."""
     is_hinted: bool = False
     """Its effects are in the hints already, so a loss adds none."""
 

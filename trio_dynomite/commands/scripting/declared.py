@@ -1,6 +1,6 @@
 """Recognize scripts that plainly use only their declared keys, such as most locks and rate limiters.
 
-They need no preparation for other keys (`coordinator/loans/spanning.py`). Only simple forms count: each call
+They need no preparation for other keys (`coordinator/locks/spanning.py`). Only simple forms count: each call
 names its command, which has one key, and that is `KEYS[n]` or a local variable that is set to it once.
 """
 

@@ -10,7 +10,13 @@ from typing import TYPE_CHECKING
 from trio_dynomite.commands.patterns import compile_glob, pattern_argument
 from trio_dynomite.coordinator.all_keys import keyspace_commands, survey
 from trio_dynomite.coordinator.all_keys.places import FINE_BITS
-from trio_dynomite.coordinator.requests.internal_commands import LISTS, ON_BORROWER, PROBE, STRAYED, TOO_EARLY
+from trio_dynomite.coordinator.requests.internal_commands import (
+    LISTS,
+    ON_TXN_COORDINATOR,
+    PROBE,
+    STRAYED,
+    TOO_EARLY,
+)
 from trio_dynomite.data.databases import key_of, split
 from trio_dynomite.errors import CommandError
 from trio_dynomite.model import Level
@@ -45,18 +51,18 @@ def tagged_key(partitioner: Partitioner, spec: CommandSpec, args: list[bytes]) -
 
 def why_incomplete(surveyor: Surveyor, key: bytes | None) -> str | None:
     """Return why the keys with the hash tag of `key`, or all, cannot be listed here and now."""
-    lender, reach = surveyor.lender, surveyor.router.keyspace.reach
+    participant, reach = surveyor.participant, surveyor.router.keyspace.reach
     if key is None and not all([replica_set.is_ready for replica_set in surveyor.table.replica_sets]):
         if reach is None or len({one.primary_name for one in surveyor.table.replica_sets}) > 1:
             return None  # they never can
-        reach.failure = STRAYED  # the primary of all keys is the borrower
+        reach.failure = STRAYED  # the primary of all keys is the transaction coordinator
         return _SPREAD
     if reach is not None and surveyor.router.executor.replica_set is None:
         reach.failure = LISTS + _ANY_KEY  # without a replica set, no replica would confirm its reply
         return _SPREAD
     slots = (0, SLOTS - 1) if key is None else (surveyor.store.slot_of(key),) * 2
-    if lender and (lent := lender.recalls.between(*slots)):
-        lender.recalls.recall_some(lent)
+    if participant and (locked := participant.recalls.between(*slots)):
+        participant.recalls.recall_some(locked)
     elif (
         key is not None
         or reach is None
@@ -112,18 +118,18 @@ def list_keys(surveyor: Surveyor, spec: CommandSpec, args: list[bytes], database
     return array([bulk(b"%d" % ((page.cursor or 0) >> FINE_BITS)), bulk_array(page.keys)])
 
 
-def list_borrowed(
+def list_locked(
     surveyor: Surveyor, copies: StoreKeyspace, spec: CommandSpec, args: list[bytes], database: int, resp: int
 ) -> bytes:
-    """Like `list_keys`, for a script on the borrower's `copies`. SCAN has one step."""
+    """Like `list_keys`, for a script on the transaction coordinator's `copies`. SCAN has one step."""
     store = surveyor.store
-    if store.capabilities.is_remote or surveyor.lender is None:
+    if store.capabilities.is_remote or surveyor.participant is None:
         raise CommandError(_ON_SERVER)
     if not all([replica_set.is_ready for replica_set in surveyor.table.replica_sets]):
         if (tagged := tagged_key(surveyor.table.ring.partitioner, spec, args)) is not None:
             copies.reach.failure = LISTS + tagged
-        raise CommandError(ON_BORROWER)
-    if not _are_others_settled(surveyor, surveyor.table.of_key(surveyor.lender.post.journal)):
+        raise CommandError(ON_TXN_COORDINATOR)
+    if not _are_others_settled(surveyor, surveyor.table.of_key(surveyor.participant.post.commit_log)):
         copies.reach.failure = TOO_EARLY
         raise CommandError(_NOT_NOW)
     pattern = wanted = None
@@ -140,8 +146,8 @@ def list_borrowed(
         for name in store.names_in(database, slot)
         if matches(key_of(name))
     }
-    # This node's own records of lent keys may be outdated. So the script uses these keys, too.
-    for name in surveyor.lender.recalls.loans:
+    # This node's own records of locked keys may be outdated. So the script uses these keys, too.
+    for name in surveyor.participant.recalls.locks:
         number, key = split(name)
         if number == database and matches(key):
             copies.call(PROBE, [PROBE.name.encode(), name], copies.resp, None)

@@ -32,7 +32,7 @@ from trio_dynomite.wording import cannot_read
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.all_keys.windows import Windows
     from trio_dynomite.coordinator.limits.full_disk import FullDisk
-    from trio_dynomite.coordinator.loans.lender import Lender
+    from trio_dynomite.coordinator.locks.participant import Participant
     from trio_dynomite.coordinator.replication.quorum import Quorums
     from trio_dynomite.coordinator.requests.router import Router
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
@@ -58,8 +58,8 @@ class Surveyor:
     disk: FullDisk
     windows: Windows
     quorums: Quorums
-    lender: Lender | None = None
-    """None in a cache, which has no loans."""
+    participant: Participant | None = None
+    """None in a cache, which has no locks."""
 
     def scanner(self, asked: Scan) -> Scanner:
         """Begin one step of SCAN."""
@@ -96,11 +96,15 @@ def _list_as_primary(surveyor: Surveyor, survey: Survey, answer: Answer) -> None
 
 
 def _recall_first(surveyor: Surveyor, survey: Survey, answer: Answer) -> None:
-    """Survey a stretch, when it has the effects of the transactions on its lent keys."""
-    lender, slots = surveyor.lender, _slots(surveyor, survey.first, survey.last)
-    if lender and not isinstance(survey, Flush) and (lent := lender.recalls.between(slots[0], slots[-1])):
-        lender.recalls.recall_many(
-            lent, lambda: _perform(surveyor, survey, answer), lambda: answer(None), only_changed=True
+    """Survey a stretch, when it has the effects of the transactions on its locked keys."""
+    participant, slots = surveyor.participant, _slots(surveyor, survey.first, survey.last)
+    if (
+        participant
+        and not isinstance(survey, Flush)
+        and (locked := participant.recalls.between(slots[0], slots[-1]))
+    ):
+        participant.recalls.recall_many(
+            locked, lambda: _perform(surveyor, survey, answer), lambda: answer(None), only_changed=True
         )
     else:
         _perform(surveyor, survey, answer)
@@ -180,8 +184,8 @@ def _unreadable(surveyor: Surveyor, why: UnreadableError) -> bytes:
 
 
 def _has_keys_back(surveyor: Surveyor, survey: Flush | Empty, answer: Answer) -> bool:
-    """Whether a flush can run: its flush timestamp would end the loans, while the borrower has copies. If
-    not, it is tried again until its deadline."""
+    """Whether a flush can run: its flush timestamp would end the locks, while the transaction coordinator has
+    copies. If not, it is tried again until its deadline."""
     turn, replica_set = surveyor.turn, surveyor.table.of_position(survey.first)
     if not replica_set.is_ready or (
         isinstance(survey, Empty) and (surveyor.store.is_numbered or survey.database)
@@ -197,7 +201,7 @@ def _has_keys_back(surveyor: Surveyor, survey: Flush | Empty, answer: Answer) ->
         else:
             _perform(surveyor, survey, answer)
 
-    return surveyor.lender is None or surveyor.lender.when_back(replica_set, slots, again)
+    return surveyor.participant is None or surveyor.participant.when_back(replica_set, slots, again)
 
 
 def _edges(surveyor: Surveyor, slots: range) -> list[int]:

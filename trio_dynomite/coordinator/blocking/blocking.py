@@ -142,7 +142,7 @@ class Blocked(Request):
     on_waiting: Callable[[], None] | None = None
     """Called at that moment."""
     move: Move | None = None
-    """Its command, if the borrower must run that. This one is AWAIT then."""
+    """Its command, if the transaction coordinator must run that. This one is AWAIT then."""
     _running: KeyWait = field(init=False)
     """The key wait that ran here last."""
     _asked: KeyWait | None = field(default=None, init=False)
@@ -340,7 +340,7 @@ class Blocked(Request):
         was_busy = self.is_busy
         self.call(key_wait)
         if key_wait.entry is not None and (self.is_busy or key_wait.is_parked) and not was_busy:
-            # Else the commands behind it would ask other nodes, too, or pass it while its key is on loan.
+            # Else the commands behind it would ask other nodes, too, or pass it while its key is locked.
             self.blocking.reserve(key_wait.entry)
         return key_wait.entry is None
 
@@ -456,7 +456,7 @@ class Blocked(Request):
 
     def key_wait(self, args: list[bytes], *, was_tried: bool = False) -> None:
         """Wait for the keys of `args`, each at its replica set."""
-        if self.spec.name in MOVES and self.blocking.is_for_borrower(self.spec, args, self):
+        if self.spec.name in MOVES and self.blocking.is_for_txn_coordinator(self.spec, args, self):
             self.move, self.spec = Move(self.spec, args), AWAIT
             self.args = args = [AWAIT.name.encode(), args[1]]
         parts = split(self.blocking.router, self.spec, args)
@@ -515,8 +515,10 @@ class Blocking:
     call_again: Callable[[list[bytes], int], None] = field(init=False)
     """Has the commands behind a number in the queues of these keys called."""
     when_free: Callable[[list[bytes], Callable[[], None]], bool] = lambda keys, then: True
-    is_for_borrower: Callable[[CommandSpec, list[bytes], Caller], bool] = lambda spec, args, caller: False
-    """As in `loans/recalls.py` and `loans/spanning.py`."""
+    is_for_txn_coordinator: Callable[[CommandSpec, list[bytes], Caller], bool] = lambda spec, args, caller: (
+        False
+    )
+    """As in `locks/recalls.py` and `locks/spanning.py`."""
     room: WaitingRoom = field(factory=WaitingRoom)
     blocked: dict[object, Blocked] = field(factory=dict)
     """The commands of this node's clients, by their callers."""
@@ -562,7 +564,7 @@ class Blocking:
             self._call_next(entry)
 
     def when_usable(self, keys: list[bytes], then: Callable[[], None], uses: Uses = ()) -> bool:
-        """Whether these keys are in memory, and not on loan. If not, `then` is called to try again."""
+        """Whether these keys are in memory, and not locked. If not, `then` is called to try again."""
         return self.when_free(keys, then) and self.store.when_here(keys, then, uses)
 
     def run(
@@ -603,7 +605,7 @@ class Blocking:
         except CommandError:
             # The handler refuses it, unless something else is wrong first. It reads no key before.
             return self.router.submit_to(next(iter(replica_sets)), spec, args, caller)
-        if len(replica_sets) > 1 and spec.name in MOVES and not self.router.may_borrow:
+        if len(replica_sets) > 1 and spec.name in MOVES and not self.router.may_lock:
             return CROSS_SLOT
         if timeout_s < 0 and len(replica_sets) == 1:
             return self.router.submit_to(next(iter(replica_sets)), spec, args, caller)

@@ -1,8 +1,8 @@
-"""BLMOVE and BRPOPLPUSH between keys that only the borrower can write together (`loans/`).
+"""BLMOVE and BRPOPLPUSH between keys that only the transaction coordinator can write together (`locks/`).
 
-The borrower never waits: it moves an element, or finds none. So the command waits in the queue of its source
-with an internal command that takes nothing, and is tried at the borrower when it is called. Its place stays
-reserved meanwhile.
+The transaction coordinator never waits: it moves an element, or finds none. So the command waits in the queue
+of its source with an internal command that takes nothing, and is tried at the transaction coordinator when it
+is called. Its place stays reserved meanwhile.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ class Move:
     spec: CommandSpec
     args: list[bytes]
     is_due: bool = True
-    """Whether to try it at the borrower next."""
+    """Whether to try it at the transaction coordinator next."""
     has_waited: bool = False
     """Whether it was called from its queue. If the source has another type by then, it waits on."""
 

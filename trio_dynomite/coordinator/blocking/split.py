@@ -92,7 +92,7 @@ def check_groups(
 def _refusal(group: bytes, key: bytes, after: bytes, reply: bytes) -> bytes | None:
     """Return the error of XREADGROUP for one stream, given the reply to XPENDING."""
     if is_undone(reply) or is_unknown(reply):
-        return None  # it has no primary or is on loan: its own attempts wait for that
+        return None  # it has no primary or is locked: its own attempts wait for that
     if is_error(reply):
         return error(str(no_group_to_read(key, group))) if reply.startswith(b"-NOGROUP") else reply
     try:

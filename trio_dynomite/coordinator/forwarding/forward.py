@@ -138,8 +138,8 @@ class Forward(Request):
         return primary if self.tried.count(primary) < attempts else None
 
     def _run_in_new_ring(self, lane: Lane) -> bool:
-        """Submit it again. Lanes keep no order with a request that may need the borrower now, so up to the
-        last such request, each runs when the one before is answered."""
+        """Submit it again. Lanes keep no order with a request that may need the transaction coordinator now,
+        so up to the last such request, each runs when the one before is answered."""
         router = self.forwarder.router
         if lane.alone_until is None:
             requests = [one for one in (self, *lane.waiting) if isinstance(one, Request) and one.is_waiting]
@@ -388,7 +388,7 @@ class Forwarder:
         *,
         goes_first: bool,
     ) -> Forward:
-        """Make a request wait on this node until `resume`: for a disk, a storage server, a lent key, other
+        """Make a request wait on this node until `resume`: for a disk, a storage server, a locked key, other
         replicas or a long value. Then it is submitted again.
 
         `goes_first`: no later request of its lane overtakes it, even one that is in the lane already."""
@@ -406,7 +406,8 @@ class Forwarder:
     def _request_of(
         self, replica_set: ReplicaSet, spec: CommandSpec, args: list[bytes], caller: Caller, *, blocks: bool
     ) -> Forward:
-        blocks |= spec.more_keys is not None  # it may go on to the borrower, where no lane keeps its place
+        # It may go on to the transaction coordinator, where no lane keeps its place.
+        blocks |= spec.more_keys is not None
         # The primary takes such a module's read for a plain one, and would let later writes overtake it.
         blocks |= spec.is_module and spec.write and only_reads(spec, args)
         waiter = caller.block() if blocks else caller.wait(None if spec.write else replica_set)

@@ -138,7 +138,7 @@ def divide(forwarder: Forwarder, client: Client, commands: Sequence[list[bytes]]
     pipeline: Pipeline | None = None
     parts: dict[ReplicaSet, Here | Away] = {}
     done: list[CommandSpec] = []
-    lent = forwarder.router.keyspace.store.watched.lent
+    locked = forwarder.router.keyspace.store.watched.locked
     for args in commands:
         spec = QUICK.get(args[0])
         if spec is None or not spec.takes(len(args)):
@@ -147,7 +147,7 @@ def divide(forwarder: Forwarder, client: Client, commands: Sequence[list[bytes]]
         replica_set = locate(named[spec.first])
         if spec.announces and unanswered.hold(spec.announces, replica_set):
             break
-        if named[spec.first] in lent or (spec.waits_if is not None and spec.waits_if(args)):
+        if named[spec.first] in locked or (spec.waits_if is not None and spec.waits_if(args)):
             break  # it waits in its lane
         part = parts.get(replica_set)
         if part is None:

@@ -150,8 +150,8 @@ class Serving:
             self.run(answer, (*options, lanes), args, answer.until_s)
 
     def _is_misrouted(self, acceptor: Acceptor, group: GroupEntry) -> bool:
-        """Whether a request was routed by another ring, and may need the borrower in this one. Only its
-        client's node can keep it in order then.
+        """Whether a request was routed by another ring, and may need the transaction coordinator in this one.
+        Only its client's node can keep it in order then.
 
         The report of a peer's new ring takes another connection, and may overtake such requests."""
         peer = acceptor.peer
@@ -167,11 +167,11 @@ class Serving:
         """Return the lanes of a group's next request. If it must wait here, so must the later ones."""
         router, spec = self.router, QUICK.get(args[0]) or INTERNAL.get(args[0]) or find(args)
         if answer.lanes is None and spec is not None:
-            keys = spec.keys(args) if router.keyspace.store.watched.lent else []
+            keys = spec.keys(args) if router.keyspace.store.watched.locked else []
             may_wait = bool(keys) and (spec.more_keys is not None or not router.are_free(keys))
-            is_lent = may_wait and router.table.of_key(keys[0]).is_ready
+            is_locked = may_wait and router.table.of_key(keys[0]).is_ready
             is_long = spec.waits_if is not None and spec.waits_if(args)
-            if is_lent or is_long or router.backend.may_hold(spec, args):
+            if is_locked or is_long or router.backend.may_hold(spec, args):
                 answer.lanes = _lanes_of(answer.acceptor, answer.lane, stays=True)
         return answer.lanes
 

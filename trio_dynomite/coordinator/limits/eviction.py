@@ -85,8 +85,8 @@ class Eviction:
     """Number of evicted keys."""
     share: float = 1.0
     """The part of its keys that this node is primary for, as of the last tick."""
-    lenders_are_full: bool | None = None
-    """Set while the borrower runs a request, whose keys take the memory of other nodes."""
+    participants_are_full: bool | None = None
+    """Set while the transaction coordinator runs a request, whose keys take the memory of other nodes."""
     was_full: bool = False
     """A write has found no room under the present settings. `FullMemory` clears it."""
     remote_reads: RemoteReads = field(init=False)
@@ -122,8 +122,8 @@ class Eviction:
     @property
     def is_full(self) -> bool:
         """Whether the last write found nothing to evict, above the limit, and this node is still primary."""
-        if self.lenders_are_full is not None:
-            return self.lenders_are_full
+        if self.participants_are_full is not None:
+            return self.participants_are_full
         return self._stuck_at == self.evicted and self._excess > 0 and self.share > 0
 
     @property
@@ -255,7 +255,7 @@ class Eviction:
 
     @property
     def _expects_room(self) -> bool:
-        """Whether there are victims that other primaries evict, or that come back from a loan.
+        """Whether there are victims that other primaries evict, or that are unlocked.
 
         These may be too few, or their primaries may not be full, so only the slack is taken on trust."""
         takes_any = self.policy.startswith("allkeys")
@@ -286,8 +286,8 @@ class Eviction:
         return before - usage.used
 
     def is_held(self, key: bytes) -> bool:
-        """Whether a key is on loan, or commands wait for it. A trail may miss an eviction."""
-        return self.store.watched.lent.get(key, 0) > (key in self.executor.followed)
+        """Whether a key is locked, or commands wait for it. A trail may miss an eviction."""
+        return self.store.watched.locked.get(key, 0) > (key in self.executor.followed)
 
     def may_evict(self, key: bytes) -> bool:
         """Whether this node may evict a key now."""

@@ -17,8 +17,9 @@ therefore begins counters with a written value until it has read all replicas (`
 The primaries of other datacenters count while a round is under way. So a partial horizon is announced, too,
 and all replicas begin counters with a written value until they have it.
 
-Effects on a lent key may still come, with timestamps after that of its loan. So its slot gets a horizon from
-before the loan. It gets no partial one, which would delete the counts that the borrower begins meanwhile.
+Effects on a locked key may still come, with timestamps after that of its lock. So its slot gets a horizon
+from before the lock. It gets no partial one, which would delete the counts that the transaction coordinator
+begins meanwhile.
 """
 
 from __future__ import annotations
@@ -174,9 +175,9 @@ class EarlyCollection:
         horizon_ms -= _EXPIRY_MS if len(store.expiry_index) else 0
         roster.coordinator.sender.send_all()
         garbage, hidden = slots_with_garbage(store), store.hidden
-        lent_ms = min([horizon_ms, *[milliseconds(stamp) for _, stamp in hidden.records.values()]])
+        locked_ms = min([horizon_ms, *[milliseconds(stamp) for _, stamp in hidden.records.values()]])
         self._ask_about(garbage - hidden.slots, horizon_ms, may_leave_out=may_leave_out)
-        self._ask_about(garbage & hidden.slots, lent_ms, may_leave_out=False)
+        self._ask_about(garbage & hidden.slots, locked_ms, may_leave_out=False)
 
     def _ask_about(self, garbage: set[int], horizon_ms: int, *, may_leave_out: bool) -> None:
         for replica_set, slots in self._by_replica_set(garbage).items() if garbage else ():
@@ -284,8 +285,8 @@ class EarlyCollection:
 
         In this order, no count arrives with a base that a partial horizon has deleted (`may_count_on`)."""
         question, horizon, left = self._steps[0]
-        is_valid, lent = question.is_valid, self.roster.store.hidden.slots if is_partial(horizon) else ()
-        slots = [slot for slot in opened if slot not in lent]
+        is_valid, locked = question.is_valid, self.roster.store.hidden.slots if is_partial(horizon) else ()
+        slots = [slot for slot in opened if slot not in locked]
         if is_valid and slots:
             self.horizons.collector.collect(slots, horizon)
             self.roster.coordinator.sender.send_all()

@@ -1,9 +1,9 @@
 """Commands on several keys, or on none, that run without interruption at one primary.
 
 Keys of one slot always have the same primary. If all keys of a command have one replica set, it runs there,
-as on a single server. Otherwise it is one for the borrower (`loans/spanning.py`). Where that is not used, a
-command that only reads the other keys runs on copies of them (`gather.py`), and any other is refused. Also
-here: WATCH and transactions.
+as on a single server. Otherwise it is one for the transaction coordinator (`locks/spanning.py`). Where that
+is not used, a command that only reads the other keys runs on copies of them (`gather.py`), and any other is
+refused. Also here: WATCH and transactions.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from trio_dynomite.commands.spec import Gather as How
 from trio_dynomite.coordinator.multi_key import scatter
 from trio_dynomite.coordinator.multi_key.gather import Gather
 from trio_dynomite.coordinator.requests.internal_commands import (
-    BLOCKED_BY_LOAN,
+    BLOCKED_BY_LOCK,
     LISTS,
     STRAYED,
     TRANSACTION,
@@ -26,7 +26,7 @@ from trio_dynomite.coordinator.requests.internal_commands import (
     TRY_READING,
     VERSIONS,
     Reach,
-    leads_to_loan,
+    leads_to_lock,
     pack_transaction,
     queued_script_of,
 )
@@ -91,11 +91,11 @@ def may_touch(router: Router, spec: CommandSpec, args: list[bytes]) -> str | Non
     if refusal is None and spec.more_keys is not None and router.keyspace.store.capabilities.is_remote:
         refusal = _why_lookups_are_not_here(router, args)
     if refusal is None and (
-        (keys and not router.are_free(keys)) or leads_to_loan(router.keyspace, spec, args)
+        (keys and not router.are_free(keys)) or leads_to_lock(router.keyspace, spec, args)
     ):
-        refusal, failure = _NOT_LOCAL, BLOCKED_BY_LOAN
+        refusal, failure = _NOT_LOCAL, BLOCKED_BY_LOCK
     if refusal is not None and reach is not None:
-        # It may go on to list the keys of that tag, which the borrower cannot.
+        # It may go on to list the keys of that tag, which the transaction coordinator cannot.
         has_found_tag = not is_local and not reach.keys and b"{" in key_of(keys[0])
         reach.failure = LISTS + keys[0] if has_found_tag else failure
     elif refusal is None:
@@ -137,9 +137,9 @@ def _why_patterns_are_refused(router: Router, spec: CommandSpec, args: list[byte
     primary."""
     if not reads_more_keys(router, spec, args):
         return None
-    # Without a borrower, a tag behind the star is accepted.
+    # Without a transaction coordinator, a tag behind the star is accepted.
     position_of = router.table.ring.partitioner.position
-    if (word := straying_option(args, position_of, is_strict=router.may_borrow)) is None:
+    if (word := straying_option(args, position_of, is_strict=router.may_lock)) is None:
         return None
     return (
         f"ERR {word.decode()} option of SORT denied in cluster mode when keys formed by the pattern"
@@ -179,7 +179,7 @@ def submit_transaction(
             keys += spec.keys(args)
             scripts[queued_script_of(router.keyspace, spec, args)] = None
             refusal = _why_patterns_are_refused(router, spec, args)
-            if refusal is not None and router.may_borrow:
+            if refusal is not None and router.may_lock:
                 refusal, scripts[ANY_KEYS] = None, None
         requests.append(args if refusal is None else error(refusal))
     packed = pack_transaction(watched, requests)

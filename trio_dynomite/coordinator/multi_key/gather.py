@@ -196,7 +196,7 @@ class Guests:
             if isinstance(record[COUNTS], Cells) and record[COUNTS].sweep(now_ms):
                 record = refresh_value(record)  # else a reader would do it, and count it among our own
             slot = store.slot_of(key)
-            self._own.append((slot, key, store.lend(slot, key, record)))
+            self._own.append((slot, key, store.lock_keys(slot, key, record)))
 
     def __exit__(self, *exc: object) -> None:
         for slot, key, own in reversed(self._own):

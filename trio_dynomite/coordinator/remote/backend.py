@@ -121,9 +121,9 @@ class ServerBackend(Backend):
         if not (missing or spec.is_module):
             return self._submit_cached(replica_set, spec, args, caller)
         if (
-            coordinator.router.lent
-            and (loans := coordinator.router.loans)
-            and loans.recalls.holds(replica_set, spec, args, caller)
+            coordinator.router.locked
+            and (locks := coordinator.router.locks)
+            and locks.recalls.holds(replica_set, spec, args, caller)
         ):
             return None  # before the server can get it
         if spec.is_module:

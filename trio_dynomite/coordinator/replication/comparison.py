@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
-from trio_dynomite.cluster.links.link import LATE, LENT, UNREADABLE, Link
+from trio_dynomite.cluster.links.link import LATE, LOCKED, UNREADABLE, Link
 from trio_dynomite.cluster.links.packed import encode_effects
 from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.cluster.recovery.horizon import Horizons
@@ -134,7 +134,7 @@ class Comparison:
             return
         if peer not in asked and not self._takes_a_place(peer):
             return
-        if theirs == LENT and self.leaves_for_loan():
+        if theirs == LOCKED and self.leaves_for_lock():
             return
         if theirs != ours:
             self.differing.append(peer)
@@ -239,7 +239,7 @@ class Comparison:
             end = self.try_again if self._is_moving else self._fail
             end(f"{self.level.name}: a replica went away meanwhile")
             return
-        if self._has_loan() and self.leaves_for_loan():
+        if self._has_lock() and self.leaves_for_lock():
             return
         self.is_outdated, self.differing = False, []
         self.reply = self.answer()
@@ -255,7 +255,7 @@ class Comparison:
 
     def _send_back(self) -> None:
         """Send the merged records to all replicas that were asked."""
-        if self._has_loan() and self.leaves_for_loan():
+        if self._has_lock() and self.leaves_for_lock():
             return
         effects = as_partial(self.comparing.replica.records_of(self.keys, may_offer=True))
         self.reply = self.answer()
@@ -290,11 +290,11 @@ class Comparison:
         else:
             self._fail(f"{self.level.name}: a replica went away during a repair")
 
-    def _has_loan(self) -> bool:
-        return not self.comparing.replica.store.hidden.loans.keys().isdisjoint(self.keys)
+    def _has_lock(self) -> bool:
+        return not self.comparing.replica.store.hidden.locks.keys().isdisjoint(self.keys)
 
-    def leaves_for_loan(self) -> bool:
-        """Whether the comparison ends, because a key is on loan. By default, the replicas just differ."""
+    def leaves_for_lock(self) -> bool:
+        """Whether the comparison ends, because a key is locked. By default, the replicas just differ."""
         return False
 
     def try_again(self, reason: str) -> None:

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
 RACKS = 3
-"""Up to this many, a primary and one other replica are a majority. With more, transactions use loans."""
+"""Up to this many, a primary and one other replica are a majority. With more, transactions use key locks."""
 
 
 @define(eq=False)

@@ -210,13 +210,13 @@ class QuorumRead(Comparison):
         self._end()
         return Request(self.spec, self.args, self.level, self.level, self.resp, self.lanes, self.waiter)
 
-    def leaves_for_loan(self) -> bool:
-        """Read again when the key is back: the borrower may have committed newer writes."""
-        if self.quorums.on_loan is None:
+    def leaves_for_lock(self) -> bool:
+        """Read again when the key is back: the transaction coordinator may have committed newer writes."""
+        if self.quorums.on_lock is None:
             return False
         again = self._again()
         again.deadline_s = self.deadline_s
-        self.quorums.on_loan(self.replica_set, self.spec, self.args, self.keys, again)
+        self.quorums.on_lock(self.replica_set, self.spec, self.args, self.keys, again)
         return True
 
     def try_again(self, reason: str) -> None:
@@ -395,8 +395,8 @@ class Quorums:
     forwarder: Forwarder
     long_replies: LongReplies
     messages: HeldMessages
-    on_loan: Callable[[ReplicaSet, CommandSpec, list[bytes], list[bytes], Caller], None] | None = None
-    """Repeats a read that has met a loan, given its arguments and keys."""
+    on_lock: Callable[[ReplicaSet, CommandSpec, list[bytes], list[bytes], Caller], None] | None = None
+    """Repeats a read that has met a lock, given its arguments and keys."""
 
     def read(
         self, replica_set: ReplicaSet, spec: CommandSpec, args: list[bytes], caller: Caller

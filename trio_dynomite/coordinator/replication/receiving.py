@@ -82,7 +82,8 @@ class Receiver:
                 terms.acknowledged[replica_set, sent.origin] = clock
             if guard is not None:
                 terms.began(replica_set, peer.node.id, guard.began)
-                if sent.origin == peer.node.id:  # a borrower's effects are in the journal already
+                # A transaction coordinator's effects are in the commit log already.
+                if sent.origin == peer.node.id:
                     own = (
                         effects if len(replica_sets) == 1 else self.table.by_replica_set(effects)[replica_set]
                     )

@@ -119,7 +119,7 @@ class Unsettled(WriteGate):
     def takes(self, replica_set: ReplicaSet, batch: Batch, spread: Callable[[Pending], None]) -> bool:
         """Send a batch to the agreeing replicas, and leave the others to `spread`. False: it needs no
         guard."""
-        # A majority has the journal's effects already.
+        # A majority has the commit log's effects already.
         if not (self._has_written_alone or batch.is_all_guarded or batch.origin):
             self._has_written_alone = self.doubts.has_changed = True
             self.roster.own.flags &= _NOT_ONLY_QUORUMS
@@ -193,7 +193,8 @@ class Unsettled(WriteGate):
         queue = self._pending.pop(one.replica_set)
         doubt = Doubt.on(one.replica_set, _doubtful(queue), queue[0].since, newest_clock(queue[-1].effects))
         doubt.effects = [pending.effects for pending in queue]
-        doubt.is_one_queue = not queue[-1].batch.origin  # a borrower's clocks are in no order with these
+        # A transaction coordinator's clocks are in no order with these.
+        doubt.is_one_queue = not queue[-1].batch.origin
         self.doubts.add(doubt)
         for pending in queue:
             self.hint(pending.effects)

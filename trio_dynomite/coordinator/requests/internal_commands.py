@@ -1,7 +1,7 @@
 """Commands between nodes. Clients cannot call them; they are routed and served like any other.
 
 They carry the version of a key (WATCH), whole records (commands on keys with different primaries),
-transactions, and requests for the borrower (`loans/`).
+transactions, and requests for the transaction coordinator (`locks/`).
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -33,15 +33,15 @@ from trio_dynomite.storage.undo import Undo
 _encode = msgspec.msgpack.Encoder().encode
 _decode = msgspec.msgpack.Decoder().decode
 
-STRAYED, BLOCKED_BY_LOAN, TOO_EARLY = b"!strayed\r\n", b"!lent\r\n", b"!early\r\n"
-"""Replies to TRY, which no script can give: it has used a key of another slot, has used one on loan, or has
-listed keys that are on loan or not settled."""
+STRAYED, BLOCKED_BY_LOCK, TOO_EARLY = b"!strayed\r\n", b"!lent\r\n", b"!early\r\n"
+"""Replies to TRY, which no script can give: it has used a key of another slot, has used a locked one, or has
+listed keys that are locked or not settled."""
 BEHIND = b"!behind\r\n"
 """The reply to TRY or SPAN if the attempt that it follows has not succeeded on this node."""
 LISTS = b"!lists "
 """Begins the reply to TRY for a script without declared keys that uses a hash tag, and to SPAN for a
 script that lists one. Nothing was written. A key with the tag follows."""
-ON_BORROWER = (
+ON_TXN_COORDINATOR = (
     "ERR a script that borrows keys can list keys only if one node is primary for all keys: use only keys"
     " with the pattern's hash tag (with four racks or more, in EVAL_RO), or call KEYS or SCAN outside"
 )
@@ -138,10 +138,10 @@ def queued_script_of(ks: Any, spec: CommandSpec, args: list[bytes]) -> bytes:
     return b" sort" if spec.more_keys is not None and patterns(args) else script_of(ks, spec, args)
 
 
-def leads_to_loan(ks: Any, spec: CommandSpec, args: list[bytes]) -> bool:
-    """Whether a command would read a lent key through a pattern."""
-    loans = ks.store.hidden.loans
-    return spec.more_keys is not None and bool(loans) and not loans.keys().isdisjoint(spec.all_keys(ks, args))
+def leads_to_lock(ks: Any, spec: CommandSpec, args: list[bytes]) -> bool:
+    """Whether a command would read a locked key through a pattern."""
+    locks = ks.store.hidden.locks
+    return spec.more_keys is not None and bool(locks) and not locks.keys().isdisjoint(spec.all_keys(ks, args))
 
 
 def scripts_of(ks: Any, spec: CommandSpec, args: list[bytes]) -> bytes:
@@ -262,9 +262,9 @@ def _run(ks: Any, args: list[bytes], user: bytes | None = None) -> bytes:
     spec = INTERNAL.get(args[0]) or find(args)
     if spec is None or spec.handler is None:
         return error("ERR this command cannot run in a transaction here")
-    if ks.reach is not None and leads_to_loan(ks, spec, args):
-        ks.reach.failure = BLOCKED_BY_LOAN
-        return BLOCKED_BY_LOAN
+    if ks.reach is not None and leads_to_lock(ks, spec, args):
+        ks.reach.failure = BLOCKED_BY_LOCK
+        return BLOCKED_BY_LOCK
     reply: bytes = ks.call(spec, args, ks.resp, user, is_request=True)
     return reply
 
@@ -301,11 +301,11 @@ COMPARE = _spec("\0compare", "readonly", _probe, first=1, last=-1, routing=Routi
 """Like PROBE, for keys of any replica sets."""
 SPAN = _spec("\0span", "write", None)
 """Arguments: names of attempts as for TRY, followed by the id of the client's node and the client's deadline;
-then a request for the borrower."""
+then a request for the transaction coordinator."""
 TRY = _spec("\0try", "write", _try, keys_of=_keys_within)
 TRY_READING = _spec("\0try_ro", "readonly", _try, keys_of=_keys_within)
 """Arguments: the name of this attempt, and after a space that of one which it follows; then a request with
-scripts, which the borrower runs if they stray from its declared keys."""
+scripts, which the transaction coordinator runs if they stray from its declared keys."""
 NEAR = _spec("\0near", "write", lambda ks, args: _run(ks, args[2:]), first=1, last=1)
 """Arguments: a key, then a request without keys that must run at its primary."""
 AWAIT = _spec("\0await", "write", _await, first=1, last=1)

@@ -64,7 +64,7 @@ class Lane:
     waits_here: tuple[Waiting, ...] = ()
     """The held requests that no later one overtakes (`Forwarder.hold`)."""
     alone_until: int | None = None
-    """After the ring has changed: the order of its last request that may need the borrower now."""
+    """In a new ring: the order of its last request that may need the transaction coordinator now."""
     _is_broken: bool = False
     """A request under way came back undone, so all later ones will."""
     _is_going: bool = False
@@ -177,7 +177,7 @@ class Lanes(dict["ReplicaSet", Lane]):
         self.is_watching = False
         """Whether it watches keys (WATCH): its reads must be as current as their versions."""
         self.joints: list[Any] = []
-        """Its unanswered requests that may use any key, in order (`loans/spanning.py`)."""
+        """Its unanswered requests that may use any key, in order (`locks/spanning.py`)."""
         self.until_ms = inf
         """Its next writes must start before this time (`Turn.steady_ms`)."""
         self.when_idle: tuple[Callable[[], None], ...] = ()

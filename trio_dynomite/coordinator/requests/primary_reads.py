@@ -2,8 +2,8 @@
 
 These are transactions that only read, read-only scripts with a user or database, and reads after WATCH. They
 run once, on the primary's copy, at the write level. If the read level promises more, the primaries first
-compare and repair their copies of the keys. They also do for a read-only script that the borrower may run,
-since its copies have only what has reached this datacenter.
+compare and repair their copies of the keys. They also do for a read-only script that the transaction
+coordinator may run, since its copies have only what has reached this datacenter.
 """
 
 from __future__ import annotations
@@ -40,8 +40,8 @@ def compares_first(
     if spec.write:
         return only_reads(spec, args) and bool(spec.keys(args))
     keys = spec.keys(args) if is_everywhere or caller.lanes.is_watching else ()
-    may_borrow = spec.name in RUNS_SCRIPTS and bool(script or len(keys) > 1)
-    return bool(keys) and (caller.lanes.is_watching or may_borrow)
+    may_lock = spec.name in RUNS_SCRIPTS and bool(script or len(keys) > 1)
+    return bool(keys) and (caller.lanes.is_watching or may_lock)
 
 
 def submit(

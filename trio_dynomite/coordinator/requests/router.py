@@ -31,11 +31,11 @@ class Router(Protocol):
     backend: Backend
 
     @property
-    def may_borrow(self) -> bool:
-        """Whether requests may use keys of several primaries: the storage can keep loans."""
+    def may_lock(self) -> bool:
+        """Whether requests may use keys of several primaries: the storage can keep key locks."""
 
     def are_free(self, keys: list[bytes]) -> bool:
-        """Whether no loan keeps commands away from these keys on this node."""
+        """Whether no lock keeps commands away from these keys on this node."""
 
     def submit(self, spec: CommandSpec, args: list[bytes], caller: Caller) -> bytes | None:
         """Route a command."""
@@ -47,7 +47,7 @@ class Router(Protocol):
         keys that it does not name, and then identifies what does so."""
 
     def may_span(self, request: Request) -> bool:
-        """Whether a request that was routed by another ring may need the borrower in this one."""
+        """Whether a request routed by another ring may need the transaction coordinator in this one."""
 
     def submit_alone(self, request: Request) -> bytes | None:
         """Like `submit`, for such a request or an earlier one, while no other of its lane is under way."""

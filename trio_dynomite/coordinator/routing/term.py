@@ -1,8 +1,9 @@
 """A term of a primary: the time in which no other node can have written a replica set's keys.
 
-A long script outlasts the node's leases, and the replica set then counts a new term. For the borrower and for
-lists of keys, the old one goes on if a majority has accepted this node all the time. A replica that accepts
-another primary changes its view number, and reports that with the answer that renews the lease.
+A long script outlasts the node's leases, and the replica set then counts a new term. For the transaction
+coordinator and for lists of keys, the old one goes on if a majority has accepted this node all the time. A
+replica that accepts another primary changes its view number, and reports that with the answer that renews the
+lease.
 """
 
 from __future__ import annotations

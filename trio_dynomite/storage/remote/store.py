@@ -383,7 +383,7 @@ class RemoteStore(Store):
             record[COUNTS].containers = MEMORY
         super().restore(slot, key, record, before)
 
-    def lend(self, slot: int, key: bytes, record: Record) -> Any:
+    def lock_keys(self, slot: int, key: bytes, record: Record) -> Any:
         """As in `Store`."""
         entry = self.cache.find(key)
         self.cache.young[key] = Entry(record)

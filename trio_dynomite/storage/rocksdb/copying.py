@@ -3,7 +3,7 @@
 The result has the format of every other backup, so `import` merges it into any cluster. The server's own
 files would not do: an external server keeps them elsewhere, and only a node can merge their timestamps.
 
-Each slot is of one moment, but the whole is not. Journals come first (`coordinator/loans/`): a transaction
+Each slot is of one moment, but the whole is not. Journals come first (`coordinator/locks/`): a transaction
 that has left its journal by then is in its keys.
 """
 

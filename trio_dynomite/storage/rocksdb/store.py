@@ -304,7 +304,7 @@ class RocksStore(Store):
         if self._book.replaced:
             self._book.replaced.pop(id(record[COUNTS]), None)
 
-    def lend(self, slot: int, key: bytes, record: Record) -> Record | None:
+    def lock_keys(self, slot: int, key: bytes, record: Record) -> Record | None:
         """As in `Store`. Nothing is written."""
         own: Record | None = self.records[slot].get(key)
         self._book.cache.keep(HEADS[slot] + key, record)

@@ -109,7 +109,7 @@ def _left_over(simulation: Simulation) -> Iterator[str]:
     """Check that nothing waits forever: requests, parked calls, hints, blocked clients."""
     for name, node in simulation.nodes.items():
         coordinator = node.coordinator
-        replica_sets, loans = coordinator.table.replica_sets, coordinator.router.loans
+        replica_sets, locks = coordinator.table.replica_sets, coordinator.router.locks
         left = {
             "in flight": coordinator.load.in_flight,
             "bytes of what waits": coordinator.load.waiting_bytes,
@@ -117,8 +117,10 @@ def _left_over(simulation: Simulation) -> Iterator[str]:
             "loans": sum(
                 [coordinator.table.of_key(name).is_replica for name in coordinator.store.hidden.records]
             ),
-            "borrowed keys": len(loans.borrower.ledger.loans) if loans and loans.borrower.ledger else 0,
-            "waits for loans": len(loans.recalls._awaited) if loans else 0,
+            "borrowed keys": len(locks.txn_coordinator.ledger.locks)
+            if locks and locks.txn_coordinator.ledger
+            else 0,
+            "waits for loans": len(locks.recalls._awaited) if locks else 0,
             "parked": len(coordinator.parking),
             "calls when something changes": len(coordinator.parking._calls),
             "hints": sum([len(peer.hints) for peer in coordinator.roster.peers.values()]),

@@ -8,7 +8,7 @@ from typing import ClassVar
 from attrs import define
 
 from trio_dynomite.config.settings import Settings
-from trio_dynomite.data.databases import journal_of
+from trio_dynomite.data.databases import commit_log_of
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.storms.growing import GrowingStorm
 from trio_dynomite.testing.storms.shared import Shared
@@ -49,7 +49,7 @@ def start_clients(workload: Workload, nodes: list[str]) -> None:
 
 @define(eq=False)
 class SpanningStorm(TransactingStorm):
-    """Transactions across primaries. Every fault strikes the borrower or a lender, or its successor."""
+    """Cross-shard transactions. Each fault strikes their coordinator or a participant, or its successor."""
 
     kind: ClassVar[str] = "spanning"
     layouts: ClassVar[tuple[Callable[[], Settings], ...]] = (
@@ -77,13 +77,13 @@ class SpanningStorm(TransactingStorm):
 
     def _strike(self) -> None:
         keys = [b"%b:%d" % (shared.key, self.rng.randrange(3)) for shared in self.workload.shared]
-        self._target = self.rng.choice([journal_of("dc1"), self.rng.choice(keys)])
+        self._target = self.rng.choice([commit_log_of("dc1"), self.rng.choice(keys)])
         super()._strike()
 
 
 @define(eq=False)
 class SpreadingStorm(GrowingStorm):
-    """The same clients while nodes join and leave, so that loans and the journal move."""
+    """The same clients while nodes join and leave, so that locks and the commit log move."""
 
     kind: ClassVar[str] = "spreading"
     layouts: ClassVar[tuple[Callable[[], Settings], ...]] = (

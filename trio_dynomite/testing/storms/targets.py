@@ -129,7 +129,7 @@ class Target:
         return left or set(outcomes)
 
     def count_copies(self, crashes: int) -> None:
-        """Check that a quorum has the acknowledged state or a loan, except for nodes that crashed since."""
+        """Check that a quorum has the acknowledged state or a lock, except for nodes that crashed since."""
         racks, copies = 0, 0
         nodes = self.workload.simulation.nodes
         home = nodes[self.home[0]].coordinator
@@ -140,14 +140,14 @@ class Target:
                 return  # the former ring may have acknowledged it
             if is_near and replica_set.is_replica:
                 held = self.held(record_on(coordinator), coordinator.turn.now_ms)
-                # The journal has the effects of a lent key first.
+                # The commit log has the effects of a locked key first.
                 slot = coordinator.store.slot_of(self.key)
                 racks, copies = (
                     racks + 1,
                     copies
                     + bool(
                         self.is_allowed(held)
-                        or slot in map(coordinator.store.slot_of, coordinator.store.hidden.loans)
+                        or slot in map(coordinator.store.slot_of, coordinator.store.hidden.locks)
                     ),
                 )
         if copies + self.workload.simulation.crashes - crashes < quorum(racks):

@@ -13,8 +13,8 @@ from tests.writes import NOW
 from trio_dynomite.cli.migration.backups import backups_at, merged
 from trio_dynomite.cli.migration.entries import Entry
 from trio_dynomite.commands.dump.dump import decode
-from trio_dynomite.coordinator.loans.messages import bodies_of
-from trio_dynomite.data.databases import journal_of
+from trio_dynomite.coordinator.locks.messages import bodies_of
+from trio_dynomite.data.databases import commit_log_of
 from trio_dynomite.data.effect import PUT
 from trio_dynomite.data.stamp import NODE_BITS, horizon_at
 from trio_dynomite.errors import MigrationError
@@ -87,11 +87,11 @@ def test_only_a_backup_from_after_a_gc_horizon_has_new_counters(
     assert ((0, b"counter") in read(tmp_path)) == is_copied
 
 
-def test_a_transaction_that_is_only_in_the_journal_is_copied(tmp_path: Path) -> None:
+def test_a_transaction_that_is_only_in_the_commit_log_is_copied(tmp_path: Path) -> None:
     def commit(ks: StoreKeyspace) -> None:
         effect = [PUT, redis_slot(b"changed"), b"changed", ks.clock.next() >> NODE_BITS, b"new", 0]
         element = encode_body(bodies_of([(1, effect)]))
-        StoreKeyspace.list_at(ks, journal_of("dc1")).push([element], left=False)
+        StoreKeyspace.list_at(ks, commit_log_of("dc1")).push([element], left=False)
 
     back_up(tmp_path / "node1", early)
     back_up(tmp_path / "node2", lambda ks: None, commit)

@@ -3,7 +3,7 @@
 import pytest
 
 from trio_dynomite.cluster.links.versions import why_too_old
-from trio_dynomite.protocol.frames import BASELINE, LOANS_IN_USE, Ability, Condition
+from trio_dynomite.protocol.frames import BASELINE, LOCKS_IN_USE, Ability, Condition
 from trio_dynomite.protocol.messages import AskMembers, Claim, History, MemberList
 from trio_dynomite.testing.sim_cluster import SimCluster
 
@@ -49,4 +49,4 @@ def test_report_has_the_bits_that_the_last_release_tests() -> None:
     expected = 0x3180_9443 | 1 << 13 | 1 << 21 | 1 << 22
 
     assert flags & expected == expected
-    assert not any([bit & (BASELINE | LOANS_IN_USE) for bit in (*Ability, *Condition)])
+    assert not any([bit & (BASELINE | LOCKS_IN_USE) for bit in (*Ability, *Condition)])

@@ -101,7 +101,7 @@ def test_script_is_rolled_back_if_a_key_cannot_be_locked_unless_it_catches_the_e
 ) -> None:
     wire, table = subject.connect(), subject.server.coordinator.table
     other = next(key for key in "abcdefgh" if table.of_key(key.encode()) is not table.of_key(b"k"))
-    subject.server.coordinator.router.loans = None
+    subject.server.coordinator.router.locks = None
     script = f"local other = '{other}' redis.call('SET', KEYS[1], 1) {end}"
 
     assert ask(subject, wire, "EVAL", script, "1", "k").startswith(reply)

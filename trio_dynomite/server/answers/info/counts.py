@@ -61,7 +61,7 @@ def count_fields(server: Server) -> Fields:
         "request_bytes": coordinator.load.waiting_bytes,
         "requests_forwarded": coordinator.counters.forwarded,
         "requests_refused": coordinator.counters.refused,
-        **_loan_fields(coordinator),
+        **_lock_fields(coordinator),
         "internal_errors": coordinator.counters.internal_errors,
         "read_repairs": coordinator.counters.read_repairs,
         "background_read_repairs": 0
@@ -85,16 +85,16 @@ def count_fields(server: Server) -> Fields:
     return {**own, **more}
 
 
-def _loan_fields(coordinator: Coordinator) -> dict[str, object]:
+def _lock_fields(coordinator: Coordinator) -> dict[str, object]:
     counters = coordinator.counters
     return {
         "spanning_requests": counters.spanning,
         "spanning_usec": round(counters.spanning_s * 1e6),
         "spanning_trials": counters.trials,
-        "keys_borrowed": counters.borrowed,
-        "keys_on_loan": len(coordinator.store.hidden.loans),
-        "loan_waits": counters.loan_waits,
-        "loan_wait_usec": round(counters.loan_wait_s * 1e6),
+        "keys_borrowed": counters.locked,
+        "keys_on_loan": len(coordinator.store.hidden.locks),
+        "loan_waits": counters.lock_waits,
+        "loan_wait_usec": round(counters.lock_wait_s * 1e6),
     }
 
 

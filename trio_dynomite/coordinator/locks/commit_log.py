@@ -1,4 +1,4 @@
-"""The journal: a hidden list with the committed effects that their lenders may still lack.
+"""The commit log: a hidden list with the committed effects that their participants may still lack.
 
 A commit appends one element. So it is whole or absent wherever the list goes, with any number of racks.
 Effects are idempotent, and may stay here after they were merged.
@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from attrs import define
 
-from trio_dynomite.coordinator.loans.messages import Effect, Outcome, Post, bodies_of
+from trio_dynomite.coordinator.locks.messages import Effect, Outcome, Post, bodies_of
 from trio_dynomite.data.effect import FIELDS
 from trio_dynomite.protocol.frames import decode_body, decode_effects, encode_body
 from trio_dynomite.storage.keyspace import StoreKeyspace
@@ -22,11 +22,11 @@ if TYPE_CHECKING:
     from trio_dynomite.storage.sequences import ListView
 
 _SLACK = 200
-"""The journal is rewritten when it is this much longer than twice the effects that are still needed."""
+"""The commit log is rewritten when it is this much longer than twice the effects that are still needed."""
 
 
 def effects_in(elements: Iterable[bytes]) -> list[Effect]:
-    """Decode the elements of a journal."""
+    """Decode the elements of a commit log."""
     bodies = [body for element in elements for body in decode_body(element)]
     return [
         (origin, effects[at : at + FIELDS])
@@ -36,8 +36,8 @@ def effects_in(elements: Iterable[bytes]) -> list[Effect]:
 
 
 @define(eq=False)
-class Journal:
-    """The journal in one term of its primary. Its record must be in memory."""
+class CommitLog:
+    """The commit log in one term of its primary. Its record must be in memory."""
 
     post: Post
     replica_set: ReplicaSet
@@ -45,7 +45,7 @@ class Journal:
     """Its effects and elements."""
 
     def take_over(self, then: Outcome) -> list[Effect]:
-        """Return the effects in the journal. They are committed once `then` is called without an error."""
+        """Return the effects in the commit log. They are committed once `then` is called without an error."""
         self.post.roster.keyspace.looked = NOT_READ
         found = effects_in(self._elements())
         self._write(found, then, replaces=True)
@@ -61,16 +61,16 @@ class Journal:
             self._write(new, then, replaces=False)
 
     def clear(self, then: Outcome) -> None:
-        """Delete the journal: all effects are merged."""
+        """Delete the commit log: all effects are merged."""
 
         def change() -> None:
-            StoreKeyspace.delete(self.post.roster.keyspace, self.post.journal)
+            StoreKeyspace.delete(self.post.roster.keyspace, self.post.commit_log)
 
         self.post.write(self.replica_set, change, then, for_all=False)
 
     def _elements(self) -> ListView:
         """Not the native core's view, whose writes the index of hidden records does not see."""
-        return StoreKeyspace.list_at(self.post.roster.keyspace, self.post.journal)
+        return StoreKeyspace.list_at(self.post.roster.keyspace, self.post.commit_log)
 
     def _write(self, effects: list[Effect], then: Outcome, *, replaces: bool) -> None:
         def change() -> None:

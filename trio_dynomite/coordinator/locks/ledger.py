@@ -1,8 +1,8 @@
-"""The ledger: the loans of the borrower in one term, and the effects that their lenders still lack.
+"""The ledger: the transaction coordinator's locks in one term, and the effects that participants lack.
 
 A key has one call under way at most, and a call that fails is repeated with the next tick. If a commit fails,
-or another node may have been primary of the journal, the ledger is dropped with its copies. The next one
-begins with what the journal has.
+or another node may have been primary of the commit log, the ledger is dropped with its copies. The next one
+begins with what the commit log has.
 """
 
 from __future__ import annotations
@@ -14,19 +14,19 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
-from trio_dynomite.coordinator.loans.messages import WINDOW, Effect, Outcome, bodies_of, level_on
+from trio_dynomite.coordinator.locks.messages import WINDOW, Effect, Outcome, bodies_of, level_on
 from trio_dynomite.coordinator.routing.term import Term
 from trio_dynomite.data.stamp import STAMP_BYTES, pack, unpack
 from trio_dynomite.model import Level
-from trio_dynomite.protocol.calls import Applied, Apply, Borrow, GiveBack, Lent
+from trio_dynomite.protocol.calls import Applied, Apply, LockedKeys, LockKeys, UnlockKeys
 from trio_dynomite.protocol.replies import error
 from trio_dynomite.storage.gate import AfterCommit
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.links.broadcast import Reply
-    from trio_dynomite.coordinator.loans.copies import Copies, Run
-    from trio_dynomite.coordinator.loans.journal import Journal
-    from trio_dynomite.coordinator.loans.messages import Post
+    from trio_dynomite.coordinator.locks.commit_log import CommitLog
+    from trio_dynomite.coordinator.locks.copies import Copies, Run
+    from trio_dynomite.coordinator.locks.messages import Post
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
 _WAVE_S = 0.02
@@ -34,7 +34,7 @@ _WAVE_S = 0.02
 _IDLE_S = 0.1
 """A key that was not used for this long is returned."""
 _RENEW_S = 2.0
-"""A key that is used all the time is borrowed again after this long, which shows that its loan is in use."""
+"""A key that is used all the time is locked again after this long, which shows that its lock is in use."""
 _FADING = 0.9
 """With each faster call, this share of a slow one still counts."""
 _KEYS_MAX = 1000
@@ -47,8 +47,8 @@ def _is_only_copy(replica_set: ReplicaSet) -> bool:
 
 
 @define(eq=False)
-class Loan:
-    """A key that is borrowed, is to be borrowed, or may still be lent."""
+class KeyLock:
+    """A key that this node has locked, is to lock, or may not have unlocked yet."""
 
     used_s: float
     serves: float = 0
@@ -57,7 +57,7 @@ class Loan:
     """The number of the last request when the copy was asked for."""
     since_s: float = 0.0
     effects: list[Effect] = field(factory=list)
-    """In order; the lender may lack them."""
+    """In order; the participant may lack them."""
     committed: int = 0
     """How many of them are committed."""
     is_busy: bool = False
@@ -65,38 +65,38 @@ class Loan:
     is_awaited: bool = False
     """Whether blocked commands wait for the key, so that its effects must not."""
     is_full: bool = False
-    """Whether the lender has no memory left."""
+    """Whether the participant has no memory left."""
     refusal: bytes | None = None
-    """The error, if the lender's storage can have no such key."""
+    """The error, if the participant's storage can have no such key."""
 
 
 @define(eq=False)
 class Ledger:
-    """The loans of one term."""
+    """The locks of one term."""
 
     post: Post
-    journal: Journal
+    commit_log: CommitLog
     copies: Copies
     wake: Callable[[], None]
-    """Has the borrower go on."""
-    loans: dict[bytes, Loan] = field(factory=dict)
+    """Has the transaction coordinator go on."""
+    locks: dict[bytes, KeyLock] = field(factory=dict)
     is_open: bool = False
-    """Whether a majority has the journal as this term has found it."""
+    """Whether a majority has the commit log as this term has found it."""
     call_s: float = 0.0
     """How long the slower of the recent calls that were served took."""
     _term: Term = field(init=False)
     _has_failed: bool = False
     _epoch: bytes = field(init=False)
-    """The first part of its tickets."""
+    """The first part of its fencing tokens."""
     _calls: int = 0
     _new: list[Effect] = field(factory=list)
     """The effects for the next commit."""
     _count: int = 0
-    """The effects of all loans."""
+    """The effects of all locks."""
     _commits: int = 0
     """Those under way."""
     _wanted: dict[bytes, None] = field(factory=dict)
-    """Keys to borrow."""
+    """Keys to lock."""
     _urgent: dict[bytes, None] = field(factory=dict)
     """Keys whose effects wait for no wave."""
     _leaving: set[bytes] = field(factory=set)
@@ -107,19 +107,19 @@ class Ledger:
     """The keys that the next waves look at."""
     _in_waves: int = 0
     """How many keys the calls of waves have under way."""
-    _borrowed: int = 0
+    _locked: int = 0
     """How many keys were asked for since the last wave."""
 
     def __attrs_post_init__(self) -> None:
         roster = self.post.roster
         self._term, self._epoch = (
-            Term(self.journal.replica_set, roster.own),
+            Term(self.commit_log.replica_set, roster.own),
             pack(roster.keyspace.clock.next()),
         )
-        for effect in self.journal.take_over(self._opened):
-            loan = self._loan(effect[1][2])
-            loan.effects.append(effect)
-            loan.committed, loan.used_s = len(loan.effects), -inf
+        for effect in self.commit_log.take_over(self._opened):
+            lock = self._lock(effect[1][2])
+            lock.effects.append(effect)
+            lock.committed, lock.used_s = len(lock.effects), -inf
             self._count += 1
 
     def _opened(self, failure: bytes) -> None:
@@ -129,71 +129,71 @@ class Ledger:
 
     @property
     def is_idle(self) -> bool:
-        """Whether it has no loans, and `goes_on` would find nothing new."""
-        return not (self.loans or self._has_failed) and self._term.is_current
+        """Whether it has no locks, and `goes_on` would find nothing new."""
+        return not (self.locks or self._has_failed) and self._term.is_current
 
     def goes_on(self) -> bool:
-        """Whether its term lasts, and no write of the journal has failed."""
+        """Whether its term lasts, and no write of the commit log has failed."""
         return not self._has_failed and self._term.goes_on()
 
     @property
     def _now_s(self) -> float:
         return self.post.roster.turn.mono_s
 
-    def _loan(self, key: bytes) -> Loan:
-        loan = self.loans.get(key)
-        if loan is None:
-            loan = self.loans[key] = Loan(self._now_s)
-        return loan
+    def _lock(self, key: bytes) -> KeyLock:
+        lock = self.locks.get(key)
+        if lock is None:
+            lock = self.locks[key] = KeyLock(self._now_s)
+        return lock
 
     # Requests
 
     def expect(self, keys: Iterable[bytes]) -> None:
-        """Borrow the missing keys of a request, whose turn may come later."""
+        """Lock the missing keys of a request, whose turn may come later."""
         for key in keys:
-            if not ((loan := self._loan(key)).serves or loan.is_busy):
+            if not ((lock := self._lock(key)).serves or lock.is_busy):
                 self._wanted[key] = None
 
     def lacking(self, keys: Iterable[bytes], number: int) -> list[bytes]:
         """Return those of some keys that the request with this number may not use yet."""
-        loans, overdue = self.loans, self.copies.overdue
+        locks, overdue = self.locks, self.copies.overdue
         return [
             key
             for key in keys
-            if key not in loans
-            or loans[key].serves < number
-            or (key in overdue and loans[key].asked < number)
+            if key not in locks
+            or locks[key].serves < number
+            or (key in overdue and locks[key].asked < number)
         ]
 
     def want(self, keys: Iterable[bytes]) -> None:
-        """Borrow keys that a request lacks."""
-        loans = self.loans
+        """Lock keys that a request lacks."""
+        locks = self.locks
         for key in keys:
-            if not (loan := loans.get(key) or self._loan(key)).is_busy or loan.effects:
+            if not (lock := locks.get(key) or self._lock(key)).is_busy or lock.effects:
                 self._wanted[key] = None
 
     def changed(self, keys: Iterable[bytes]) -> list[bytes]:
-        """Return those of some lent keys that have effects. The others are returned when they are idle."""
-        return [key for key in keys if self._loan(key).effects]
+        """Return those of some locked keys that have effects. The others are returned when they are idle."""
+        return [key for key in keys if self._lock(key).effects]
 
     def refusal(self, keys: Iterable[bytes]) -> bytes | None:
         """Return the error for a key that cannot exist."""
-        return next(filter(None, [self._loan(key).refusal for key in keys]), None)
+        return next(filter(None, [self._lock(key).refusal for key in keys]), None)
 
     def is_full(self, keys: Iterable[bytes]) -> bool:
-        """Whether a lender of these keys has no memory left."""
-        return any([self.loans[key].is_full for key in keys])
+        """Whether a participant of these keys has no memory left."""
+        return any([self.locks[key].is_full for key in keys])
 
     def add(self, run: Run) -> None:
         """Note what a request has done, for the next commit."""
         now_s, origin = self._now_s, self.post.roster.node.id
         for key in run.keys:
-            self.loans[key].used_s = now_s
+            self.locks[key].used_s = now_s
         self._note([(origin, effect) for effect in run.effects])
 
     def _note(self, effects: list[Effect]) -> None:
         for effect in effects:
-            self.loans[effect[1][2]].effects.append(effect)
+            self.locks[effect[1][2]].effects.append(effect)
         self._new += effects
         self._count += len(effects)
 
@@ -203,24 +203,24 @@ class Ledger:
         return bool(self._new)
 
     def commit(self, then: Outcome) -> None:
-        """Write the new effects to the journal, even if there are none: a majority confirms this term."""
+        """Write the new effects to the commit log, even if there are none: a majority confirms this term."""
         new, self._new = self._new, []
 
         def needed() -> list[Effect]:
-            return [effect for loan in self.loans.values() for effect in loan.effects]
+            return [effect for lock in self.locks.values() for effect in lock.effects]
 
         def written(failure: bytes) -> None:
             self._commits -= 1
             if failure:
                 self._has_failed = True
-            elif new and _is_only_copy(self.journal.replica_set):
+            elif new and _is_only_copy(self.commit_log.replica_set):
                 self._when_tried(partial(self._committed, new))
             else:
                 self._committed(new)
             then(failure)
 
         self._commits += 1
-        self.journal.commit(new, self._count, needed, written)
+        self.commit_log.commit(new, self._count, needed, written)
 
     def _when_tried(self, then: Callable[[], None]) -> None:
         """Call `then` when `has_unstored` shows whether storage has taken the writes so far."""
@@ -234,22 +234,22 @@ class Ledger:
         if self._has_failed:
             return
         for _, effect in effects:
-            loan = self.loans[key := effect[2]]
-            loan.committed += 1
-            if loan.is_awaited:
+            lock = self.locks[key := effect[2]]
+            lock.committed += 1
+            if lock.is_awaited:
                 self._urgent[key] = None
         if self._urgent or self._now_s >= self._wave_s:
             self.wake()
 
     def give_back(self, keys: Collection[bytes], answer: Reply) -> bool:
-        """Return recalled keys, and answer when their lenders have them. False: they must wait for their
+        """Return recalled keys, and answer when their participants have them. False: they must wait for their
         effects, and no request may use them meanwhile."""
         if not keys:
             answer(True)
-        loans = [self._loan(key) for key in keys]
-        for loan in loans:
-            loan.serves = 0
-        if any([loan.is_busy or loan.effects for loan in loans]):
+        locks = [self._lock(key) for key in keys]
+        for lock in locks:
+            lock.serves = 0
+        if any([lock.is_busy or lock.effects for lock in locks]):
             self._leaving.update(keys)
             self._urgent.update(dict.fromkeys(keys))
             return False
@@ -270,49 +270,52 @@ class Ledger:
         """Let the calls that have failed be repeated."""
         failed, self._failed = self._failed, []
         for key in failed:
-            self.loans[key].is_busy = False
+            self.locks[key].is_busy = False
         self.copies.tidy(self._now_s)
 
-    def call_lenders(self, number: int, needed: Container[bytes]) -> None:
+    def call_participants(self, number: int, needed: Container[bytes]) -> None:
         """Send what is due. `number` is that of the last request; `needed` has the keys of waiting ones."""
         wanted = [key for key in self._wanted if key in needed and key not in self._leaving]
-        self._urgent.update({key: None for key in wanted if self._loan(key).effects})
-        loans = self.loans
+        self._urgent.update({key: None for key in wanted if self._lock(key).effects})
+        locks = self.locks
         for replica_set, keys in self._groups(
-            [key for key in wanted if not (loans[key].effects or loans[key].refusal)]
+            [key for key in wanted if not (locks[key].effects or locks[key].refusal)]
         ):
-            self._borrow(replica_set, keys, number)
-        due = [key for key in self._urgent if key in loans and loans[key].committed]
+            self._acquire(replica_set, keys, number)
+        due = [key for key in self._urgent if key in locks and locks[key].committed]
         for replica_set, keys in self._groups(due):
             self._apply(replica_set, keys)
-        self._urgent = {key: None for key in self._urgent if key in loans and loans[key].effects}
+        self._urgent = {key: None for key in self._urgent if key in locks and locks[key].effects}
         self._wanted, self._leaving = {}, set()
         if self._now_s >= self._wave_s:
             self._wave(number, needed)
 
     def _wave(self, number: int, needed: Container[bytes]) -> None:
-        """Look at the next loans: apply their effects, or return them if they are idle."""
+        """Look at the next locks: apply their effects, or return them if they are idle."""
         now_s, due, idle = self._now_s, [], []
-        # Each new loan needs two calls. So waves keep up with any number of requests.
-        room = max(0, WINDOW - self._in_waves) + 2 * self._borrowed
-        self._wave_s, self._borrowed = now_s + _WAVE_S, 0
-        unseen = self._unseen or list(self.loans)
+        # Each new lock needs two calls. So waves keep up with any number of requests.
+        room = max(0, WINDOW - self._in_waves) + 2 * self._locked
+        self._wave_s, self._locked = now_s + _WAVE_S, 0
+        unseen = self._unseen or list(self.locks)
         self._unseen = unseen[room:]
         for key in unseen[:room]:
-            if (loan := self.loans.get(key)) is None:
+            if (lock := self.locks.get(key)) is None:
                 continue
-            if loan.committed:
+            if lock.committed:
                 due.append(key)
-            if now_s - loan.used_s > _IDLE_S and not loan.effects and key not in needed:
+            if now_s - lock.used_s > _IDLE_S and not lock.effects and key not in needed:
                 idle.append(key)
-            elif loan.serves > number and now_s - loan.since_s > _RENEW_S:
-                loan.serves = number
+            elif lock.serves > number and now_s - lock.since_s > _RENEW_S:
+                lock.serves = number
         for send, some in ((self._apply, due), (self._give_back, idle)):
             for replica_set, keys in self._groups(some):
                 self._in_waves += len(keys)
                 send(replica_set, keys, partial(self._wave_answered, len(keys)))
-        if not (self.loans or self._commits) and self.post.journal in self.post.roster.store.hidden.records:
-            self.journal.clear(self._cleared)
+        if (
+            not (self.locks or self._commits)
+            and self.post.commit_log in self.post.roster.store.hidden.records
+        ):
+            self.commit_log.clear(self._cleared)
 
     def _wave_answered(self, count: int, answer: object) -> None:
         self._in_waves -= count
@@ -322,26 +325,31 @@ class Ledger:
 
     def _groups(self, keys: list[bytes]) -> list[tuple[ReplicaSet, list[bytes]]]:
         """Divide those of some keys that have no call under way into calls."""
-        groups = self.post.by_replica_set([key for key in keys if not self.loans[key].is_busy])
+        groups = self.post.by_replica_set([key for key in keys if not self.locks[key].is_busy])
         return [
             (replica_set, some[at : at + _KEYS_MAX])
             for replica_set, some in groups.items()
             for at in range(0, len(some), _KEYS_MAX)
         ]
 
-    def _ticket(self) -> bytes:
+    def _fencing_token(self) -> bytes:
         self._calls += 1
         return self._epoch + self._calls.to_bytes(8)
 
     def _call(
-        self, replica_set: ReplicaSet, call: Borrow | Apply | GiveBack, then: Reply, also: Reply | None = None
+        self,
+        replica_set: ReplicaSet,
+        call: LockKeys | Apply | UnlockKeys,
+        then: Reply,
+        also: Reply | None = None,
     ) -> None:
         """Send a call. `then` gets its answer if it was served, `also` in any case."""
         since_s = self._now_s
 
         def answered(answer: Any) -> None:
             if isinstance(answer, bytes) and answer[:STAMP_BYTES] > self._epoch:
-                # Either this term is over, or an earlier borrower's clock was ahead. A new term settles it.
+                # Either this term is over, or an earlier transaction coordinator's clock was ahead. A new
+                # term settles it.
                 self.post.roster.keyspace.clock.hear(unpack(answer[:STAMP_BYTES]))
                 self._has_failed = True
             if answer is None or isinstance(answer, bytes):
@@ -349,19 +357,19 @@ class Ledger:
             else:
                 self.call_s = max(self._now_s - since_s, _FADING * self.call_s)
                 for key in call.keys:
-                    self.loans[key].is_busy = False
+                    self.locks[key].is_busy = False
                 then(answer)
             if also is not None:
                 also(answer)
 
         def answered_here(answer: Any) -> None:
-            """No gate holds this answer. A server may refuse the effects, and take a journal without them."""
+            """No gate holds this answer. A server may refuse the effects, yet take a log without them."""
             self._when_tried(lambda: answered(None if roster.store.health.has_unstored else answer))
 
         for key in call.keys:
-            self.loans[key].is_busy = True
+            self.locks[key].is_busy = True
         roster, is_apply = self.post.roster, isinstance(call, Apply)
-        if is_apply and roster.store.health.has_unstored and _is_only_copy(self.journal.replica_set):
+        if is_apply and roster.store.health.has_unstored and _is_only_copy(self.commit_log.replica_set):
             roster.turn.soon(partial(answered, None))  # after a crash, nothing would complete this part
         elif (
             is_apply
@@ -373,43 +381,43 @@ class Ledger:
         else:
             self.post.call(replica_set, call, answered)
 
-    def _borrow(self, replica_set: ReplicaSet, keys: list[bytes], number: int) -> None:
-        def lent(answer: Lent) -> None:
+    def _acquire(self, replica_set: ReplicaSet, keys: list[bytes], number: int) -> None:
+        def locked(answer: LockedKeys) -> None:
             self.wake()
             for key, refusal in answer.refusals.items():
-                self.loans[key].refusal = error(refusal)
+                self.locks[key].refusal = error(refusal)
             if answer.refusals:
                 return
             self.post.roster.keyspace.clock.hear(unpack(answer.stamp))
-            self.post.executor.counters.borrowed += len(keys)
-            # Other datacenters do not know the loan, so a copy is current only for requests that came before.
+            self.post.executor.counters.locked += len(keys)
+            # Other datacenters do not know the lock, so a copy is current only for requests that came before.
             serves = number if replica_set.remote or answer.is_full else inf
             for key, copy in zip(keys, answer.copies, strict=True):
-                loan = self.loans[key]
-                loan.serves = serves if self.copies.take(key, copy) else 0
-                loan.is_full, loan.is_awaited, loan.asked = answer.is_full, copy.is_awaited, number
-                loan.since_s = loan.used_s = self._now_s
+                lock = self.locks[key]
+                lock.serves = serves if self.copies.take(key, copy) else 0
+                lock.is_full, lock.is_awaited, lock.asked = answer.is_full, copy.is_awaited, number
+                lock.since_s = lock.used_s = self._now_s
 
         for key in keys:
-            self.loans[key].serves = 0
+            self.locks[key].serves = 0
             self.copies.need(key)
-        self._borrowed += len(keys)
-        call = Borrow(self._ticket(), keys, [self.copies.digest_of(key) for key in keys])
-        self._call(replica_set, call, lent)
+        self._locked += len(keys)
+        call = LockKeys(self._fencing_token(), keys, [self.copies.digest_of(key) for key in keys])
+        self._call(replica_set, call, locked)
 
     def _apply(self, replica_set: ReplicaSet, keys: list[bytes], also: Reply | None = None) -> None:
-        counts = [self.loans[key].committed for key in keys]
+        counts = [self.locks[key].committed for key in keys]
 
         def applied(answer: Applied) -> None:
             for key, count in zip(keys, counts, strict=True):
-                loan = self.loans[key]
-                del loan.effects[:count]
-                loan.committed -= count
+                lock = self.locks[key]
+                del lock.effects[:count]
+                lock.committed -= count
                 self._count -= count
                 if answer.is_full:
-                    loan.serves = 0
-            for key in answer.unlent:  # another datacenter's flush, or a loss of data, has ended the loan
-                self.loans[key].serves = 0
+                    lock.serves = 0
+            for key in answer.unlent:  # another datacenter's flush, or a loss of data, has ended the lock
+                self.locks[key].serves = 0
             gaps = [key for key in dict.fromkeys(answer.gaps) if key not in answer.unlent]
             origin = self.post.roster.node.id
             self._note([(origin, whole) for whole in map(self.copies.whole, gaps) if whole is not None])
@@ -417,17 +425,17 @@ class Ledger:
                 self.wake()
 
         effects = [
-            one for key, count in zip(keys, counts, strict=True) for one in self.loans[key].effects[:count]
+            one for key, count in zip(keys, counts, strict=True) for one in self.locks[key].effects[:count]
         ]
         self._call(replica_set, Apply(keys, bodies_of(effects)), applied, also)
 
     def _give_back(self, replica_set: ReplicaSet, keys: list[bytes], also: Reply | None = None) -> None:
         def given(answer: object) -> None:
             for key in keys:
-                del self.loans[key]
+                del self.locks[key]
             self.wake()
 
         for key in keys:
-            self.loans[key].serves = 0
+            self.locks[key].serves = 0
         kept = [key for key in keys if self.copies.leave(key, self._now_s)]
-        self._call(replica_set, GiveBack(self._ticket(), keys, kept), given, also)
+        self._call(replica_set, UnlockKeys(self._fencing_token(), keys, kept), given, also)

@@ -1,11 +1,11 @@
-"""Keep commands away from lent keys: they wait at the lender, which recalls the keys.
+"""Keep commands away from locked keys: they wait at the participant, which recalls the keys.
 
-So the borrower runs nothing but requests on several primaries, and all other commands need not know of it.
-Waiting commands run in the turn in which the keys come back, in their order, before the next loan can begin.
-Another replica cannot count on such a moment, and passes its reads to the primary.
+So the transaction coordinator runs nothing but requests on several primaries, and all other commands need not
+know of it. Waiting commands run in the turn in which the keys come back, in their order, before the next lock
+can begin. Another replica cannot count on such a moment, and passes its reads to the primary.
 
-Flushes recall the keys of their range, and SCAN and DBSIZE the changed ones. Eviction leaves lent keys
-alone, and so does expiry until they are lent again.
+Flushes recall the keys of their range, and SCAN and DBSIZE the changed ones. Eviction leaves locked keys
+alone, and so does expiry until they are locked again.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from attrs import define, field
 
 from trio_dynomite.cluster.links.link import NO_LANE
 from trio_dynomite.coordinator.forwarding.group import Group
-from trio_dynomite.coordinator.loans.messages import WINDOW
+from trio_dynomite.coordinator.locks.messages import WINDOW
 from trio_dynomite.coordinator.requests.request import options_of
 from trio_dynomite.data.databases import hidden_prefix
 from trio_dynomite.protocol.calls import Recall
@@ -30,13 +30,13 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.commands.spec import CommandSpec
     from trio_dynomite.coordinator.forwarding.forward import Forward, Forwarder
-    from trio_dynomite.coordinator.loans.messages import Post
+    from trio_dynomite.coordinator.locks.messages import Post
     from trio_dynomite.coordinator.requests.lanes import Lane
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
 _STRAY_S = 3.0
-"""A loan that was not written for this long may be one that the borrower does not know."""
+"""A lock that was not written for this long may be one that the transaction coordinator does not know."""
 _AHEAD = 500
 """The keys of this many requests behind a waiting one are recalled with its own."""
 
@@ -59,23 +59,23 @@ class Wait:
 
 @define(eq=False)
 class Recalls:
-    """The loans that one node knows, and what waits for them."""
+    """The locks that one node knows, and what waits for them."""
 
     post: Post
     forwarder: Forwarder
-    loans: dict[bytes, float] = field(init=False)
-    """For each lent key, when its loan was last written here."""
+    locks: dict[bytes, float] = field(init=False)
+    """For each locked key, when its lock was last written here."""
     prefix: bytes = field(init=False)
-    """Precedes a key in the name of its loan."""
+    """Precedes a key in the name of its lock."""
     _awaited: dict[bytes, int] = field(factory=dict)
     """For each key, how many waits have it."""
     _watched: Watched = field(init=False)
     _waits: dict[ReplicaSet, list[Wait]] = field(factory=dict)
     _recalling: set[ReplicaSet] = field(factory=set)
     _returned: dict[bytes, float] = field(factory=dict)
-    """For keys whose loans have ended lately, when that was; the oldest first."""
+    """For keys whose locks have ended lately, when that was; the oldest first."""
     _strays: list[bytes] = field(factory=list)
-    """The keys of old loans, of which the next ticks remind the borrower."""
+    """The keys of old locks, of which the next ticks remind the transaction coordinator."""
     _is_reminding: bool = False
     _is_waking: bool = False
     _next_s: float = 0.0
@@ -83,37 +83,37 @@ class Recalls:
     def __attrs_post_init__(self) -> None:
         store = self.post.roster.store
         self.prefix, self._watched = hidden_prefix(self.post.roster.node.datacenter), store.watched
-        self.loans = store.hidden.loans = {}
+        self.locks = store.hidden.locks = {}
         store.hidden.on_change = self._changed
         for name in store.hidden.records:
             self._changed(name, True)
 
     def _changed(self, name: bytes, has_value: bool) -> None:
-        if not name.startswith(self.prefix) or name == self.post.journal:
+        if not name.startswith(self.prefix) or name == self.post.commit_log:
             return
         key, now_s = name[len(self.prefix) :], self.post.roster.turn.mono_s
-        if self.loans.pop(key, None) is not None:
+        if self.locks.pop(key, None) is not None:
             self._watched.unmark((key,))
         if has_value:
-            self.loans[key] = now_s
+            self.locks[key] = now_s
             self._watched.mark((key,))
         elif not self.post.table.of_key(key).is_ready:
             self._returned.pop(key, None)
             self._returned[key] = now_s
 
-    def lent_among(self, peer: Peer, questions: Sequence[bytes | list[bytes]]) -> list[int]:
+    def locked_among(self, peer: Peer, questions: Sequence[bytes | list[bytes]]) -> list[int]:
         """Return the places of the questions whose digests must not confirm what `peer` has read.
 
-        The end of a loan can overtake its effects on the way to a replica. So for as long as a read can take,
+        The end of a lock can overtake its effects on the way to a replica. So for as long as a read can take,
         only a primary, which has them in order, gets digests of such a key. For other datacenters, replies to
         quorum writes wait for their effects instead."""
         is_near = peer.node.datacenter == self.post.roster.node.datacenter
-        loans, returned, of_key = self.loans, self._returned, self.post.table.of_key
+        locks, returned, of_key = self.locks, self._returned, self.post.table.of_key
         return [
             at
-            for at, asked in enumerate(questions if is_near and (loans or returned) else ())
+            for at, asked in enumerate(questions if is_near and (locks or returned) else ())
             for key in ((asked,) if isinstance(asked, bytes) else asked)
-            if key in loans or (key in returned and of_key(key).primary is not peer)
+            if key in locks or (key in returned and of_key(key).primary is not peer)
         ]
 
     # Commands
@@ -138,7 +138,7 @@ class Recalls:
     def read_again(
         self, replica_set: ReplicaSet, spec: CommandSpec, args: list[bytes], keys: list[bytes], caller: Caller
     ) -> None:
-        """Repeat a quorum read of `keys` that has met a loan, which this node may not know."""
+        """Repeat a quorum read of `keys` that has met a lock, which this node may not know."""
         request = self.forwarder.hold(replica_set, spec, args, caller, goes_first=False)
         if replica_set.is_ready:
             self.recall(keys, request.resume)
@@ -161,8 +161,8 @@ class Recalls:
         forwarder.groups.send_one(group, options, request.args, NO_LANE, request.deadline_s, writes=False)
 
     def are_free(self, keys: list[bytes]) -> bool:
-        """Whether these keys are not lent, and no earlier command waits for them."""
-        return self.loans.keys().isdisjoint(keys) and (
+        """Whether these keys are not locked, and no earlier command waits for them."""
+        return self.locks.keys().isdisjoint(keys) and (
             self._is_waking or self._awaited.keys().isdisjoint(keys)
         )
 
@@ -185,7 +185,7 @@ class Recalls:
         self._waits.setdefault(replica_set, []).append(Wait(keys, then, self.post.roster.turn.mono_s, lane))
         self._watched.mark(keys)
         count_up(self._awaited, keys)
-        self.forwarder.counters.loan_waits += 1
+        self.forwarder.counters.lock_waits += 1
 
     def wake(self, replica_set: ReplicaSet) -> None:
         """Run what waits on a replica set, if its keys are back. What has waited too long tries again."""
@@ -197,14 +197,18 @@ class Recalls:
         self._is_waking = True
         try:
             for wait in earlier:
-                is_lent = not (self.loans.keys().isdisjoint(wait.keys) and behind.isdisjoint(wait.keys))
-                if is_lent and replica_set.is_ready and now_s - wait.since_s < self.post.deadlines.patience_s:
+                is_locked = not (self.locks.keys().isdisjoint(wait.keys) and behind.isdisjoint(wait.keys))
+                if (
+                    is_locked
+                    and replica_set.is_ready
+                    and now_s - wait.since_s < self.post.deadlines.patience_s
+                ):
                     waits.append(wait)
                     behind.update(wait.keys)
                 else:
                     self._watched.unmark(wait.keys)
                     count_down(self._awaited, wait.keys)
-                    self.forwarder.counters.loan_wait_s += now_s - wait.since_s
+                    self.forwarder.counters.lock_wait_s += now_s - wait.since_s
                     wait.then()
         finally:
             self._is_waking = False
@@ -230,8 +234,8 @@ class Recalls:
         self.recall([key for key in keys if replica_set.is_retired or of_key(key) is replica_set], again)
 
     def recall(self, keys: Iterable[bytes], then: Callable[[], None]) -> None:
-        """Have the borrower return keys, with all effects committed so far. `then` is called afterwards, or
-        a moment after this has failed. The keys may be lent again by then."""
+        """Have the transaction coordinator return keys, with all effects committed so far. `then` is called
+        afterwards, or a moment after this has failed. The keys may be locked again by then."""
         self._call(Recall([*dict.fromkeys(keys)]), then, then)
 
     def recall_many(
@@ -258,20 +262,20 @@ class Recalls:
             else:
                 served()
 
-        self.post.call(self.post.table.of_key(self.post.journal), call, answered)
+        self.post.call(self.post.table.of_key(self.post.commit_log), call, answered)
 
     def between(self, first: int, last: int) -> list[bytes]:
-        """Return the lent keys in the slots `first` to `last`."""
+        """Return the locked keys in the slots `first` to `last`."""
         records, prefix = self.post.roster.store.hidden.records, self.prefix
-        return [key for key in self.loans if first <= records[prefix + key][0] <= last]
+        return [key for key in self.locks if first <= records[prefix + key][0] <= last]
 
     @property
     def is_busy(self) -> bool:
         """Whether a tick may have work."""
-        return bool(self._waits or self.loans)
+        return bool(self._waits or self.locks)
 
     def tick(self) -> None:
-        """Let go what has waited too long, and remind the borrower of loans that it may have forgotten."""
+        """Let go what has waited too long, and remind the transaction coordinator of its old locks."""
         for replica_set in list(self._waits):
             self.wake(replica_set)
         now_s, returned = self.post.roster.turn.mono_s, self._returned
@@ -280,11 +284,11 @@ class Recalls:
             oldest_s = now_s - 2 * self.post.deadlines.patience_s
             self._returned = {key: since_s for key, since_s in returned.items() if since_s > oldest_s}
             if not self._strays:
-                self._strays = [key for key, at_s in self.loans.items() if now_s - at_s > _STRAY_S]
+                self._strays = [key for key, at_s in self.locks.items() if now_s - at_s > _STRAY_S]
         if self._strays and not self._is_reminding:
             some, self._strays = self._strays[-WINDOW:], self._strays[:-WINDOW]
             of_key = self.post.table.of_key
-            if strays := [key for key in some if key in self.loans and of_key(key).is_ready]:
+            if strays := [key for key in some if key in self.locks and of_key(key).is_ready]:
                 self._is_reminding = True
                 self.recall_many(strays, self._reminded, self._reminded, only_changed=True)
 

@@ -1,15 +1,15 @@
-"""A script that searches for a key, near the limit of what one request may borrow."""
+"""A script that searches for a key, near the limit of what one request may lock."""
 
 import pytest
 
 from tests.unit.simulated.spanning import QUORUM, Client, Cluster, started
-from trio_dynomite.coordinator.loans import borrower, copies
+from trio_dynomite.coordinator.locks import copies, txn_coordinator
 
 pytestmark = pytest.mark.usefixtures("few_slots")
 
 
 def far_client(cluster: Cluster) -> Client:
-    return cluster.client(next(name for name in cluster.names if name != cluster.borrower), QUORUM)
+    return cluster.client(next(name for name in cluster.names if name != cluster.txn_coordinator), QUORUM)
 
 
 @pytest.mark.slow
@@ -17,7 +17,7 @@ def far_client(cluster: Cluster) -> Client:
 def test_script_that_searches_for_a_key_fails_only_beyond_the_limit_of_locked_keys(
     first: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    for module in (borrower, copies):
+    for module in (txn_coordinator, copies):
         monkeypatch.setattr(module, "KEYS_MAX", 3000)
     cluster = started()
     client = far_client(cluster)

@@ -1,8 +1,8 @@
 """Follow the trials of a script that keeps finding keys, and help them to find more at a time.
 
 A script that uses each value of an index fails at the first key that counts as absent, so a trial would find
-one key. But a trial is undone, and may be told anything. So a command on a key that is not borrowed gets a
-**stand-in**: the reply of the most similar command on borrowed keys.
+one key. But a trial is undone, and may be told anything. So a command on a key that is not locked gets a
+**stand-in**: the reply of the most similar command on locked keys.
 
 Stand-ins can lead to keys that the script never needs. So their number follows the progress of the last
 trial: it multiplies while the guesses are right, and stays small otherwise.
@@ -40,7 +40,7 @@ class StandIns:
     """The stand-ins of one run."""
 
     lacking: Callable[[list[bytes]], list[bytes]]
-    """Returns those of some keys that are not borrowed."""
+    """Returns those of some keys that are not locked."""
     room: Callable[[int], int]
     """Returns how many keys may get stand-ins at a depth."""
     depth: int | None = None
@@ -54,7 +54,7 @@ class StandIns:
 
     @property
     def is_astray(self) -> bool:
-        """Whether stand-ins have led to so many keys that no more are borrowed, as after a wrong count."""
+        """Whether stand-ins have led to so many keys that no more are locked, as after a wrong count."""
         return bool(self._answered) and len(self._lacked) > self.room(self.depth or 0) + _FOLLOWED
 
     def reply(self, args: list[bytes], keys: list[bytes], used: int, real: bytes) -> bytes:

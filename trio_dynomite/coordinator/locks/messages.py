@@ -1,4 +1,4 @@
-"""How the borrower and the lenders reach each other, and how each writes to its replicas."""
+"""How transaction coordinator and participants reach each other, and how each writes to its replicas."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from trio_dynomite.cluster.links.link import LOST
 from trio_dynomite.cluster.links.packed import encode_effects
 from trio_dynomite.cluster.replication.batch import Batch
 from trio_dynomite.coordinator.requests.request import ReplyTo
-from trio_dynomite.data.databases import journal_of
+from trio_dynomite.data.databases import commit_log_of
 from trio_dynomite.data.effect import Flat
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.calls import NodeCall
@@ -36,9 +36,9 @@ Outcome = Callable[[bytes], None]
 """Called with b"" when a majority has a write, or with the error."""
 
 WINDOW = 1000
-"""Very many keys are borrowed, applied and returned so many at a time. More would make long turns."""
+"""Very many keys are locked, applied and unlocked so many at a time. More would make long turns."""
 _STALL = 2
-"""Such work stands still for at most so many request timeouts, for example while a lender is replaced."""
+"""Such work stands still for at most so many request timeouts, as while a participant is replaced."""
 _SLOW_S = 0.1
 """A replica beyond the majority is awaited for this long at most."""
 
@@ -50,7 +50,7 @@ def bodies_of(effects: Iterable[Effect]) -> list[bytes]:
 
 
 def level_on(replica_set: ReplicaSet) -> Level:
-    """Return the level at which loans and the journal are written on a replica set.
+    """Return the level at which locks and the commit log are written on a replica set.
 
     Of two racks, one goes on alone, for requests at `DC_ONE`. It has every write of a majority, and no
     request reaches a quorum meanwhile."""
@@ -59,7 +59,7 @@ def level_on(replica_set: ReplicaSet) -> Level:
 
 
 def may_write(replica_set: ReplicaSet) -> bool:
-    """Whether this node can write loans or the journal on a replica set now."""
+    """Whether this node can write locks or the commit log on a replica set now."""
     return replica_set.is_ready and replica_set.acks[level_on(replica_set)] >= 0
 
 
@@ -72,14 +72,14 @@ class Post:
     executor: Executor
     sender: Sender
     deadlines: Deadlines
-    journal: bytes = field(init=False)
-    """The name of this datacenter's journal."""
+    commit_log: bytes = field(init=False)
+    """The name of this datacenter's commit log."""
     _listeners: dict[type[NodeCall], Callable[[Any, Reply], None]] = field(factory=dict)
     _busy_s: float = 0.0
     """Until when this node says that it is busy."""
 
     def __attrs_post_init__(self) -> None:
-        self.journal = journal_of(self.roster.node.datacenter)
+        self.commit_log = commit_log_of(self.roster.node.datacenter)
 
     def listen(self, form: type[C], listener: Callable[[C, Reply], None]) -> None:
         """Pass the calls of this class to `listener`, also those of this node."""
@@ -130,7 +130,7 @@ class Post:
         self._wait(replica_set, batch, then, for_all)
 
     def pass_on(self, replica_set: ReplicaSet, batches: list[Batch], then: Outcome) -> None:
-        """Replicate committed effects of the borrower. They need no guard: the journal has them."""
+        """Replicate a transaction's effects. They need no guard: the commit log has them."""
         self._wait(replica_set, batches[-1], then, True)
         if not replica_set.is_alone:
             for batch in batches:

@@ -1,16 +1,16 @@
-"""The borrower: run the requests on keys of several primaries, on copies of these keys.
+"""The transaction coordinator: run the requests on keys of several primaries, on copies of these keys.
 
-A request waits only for its loans, and for earlier requests that share a key or its client. So none starves,
+A request waits only for its locks, and for earlier requests that share a key or its client. So none starves,
 and all that wait for a hot key run in one turn, with one commit. A recall queues like a request. If a script
-finds keys that are not borrowed, the requests behind it are tried as well, so that one round borrows for all.
+finds keys that are not locked, the requests behind it are tried as well, so that one round locks for all.
 
 Replies leave after the commit. The effects follow in waves, or immediately if somebody waits for them. A key
 is returned when no request has used it for a moment.
 
 A request that lacks very many keys **collects** them a window at a time, and the first time, later requests
-pass it. That takes longer than a request may. So while its keys keep coming, the borrower says that it is
-busy, as during a long script, which extends the deadlines here and on the clients' nodes. It does the
-same while the trials of a script come further and further.
+pass it. That takes longer than a request may. So while its keys keep coming, the transaction coordinator says
+that it is busy, as during a long script, which extends the deadlines here and on the clients' nodes. It does
+the same while the trials of a script come further and further.
 """
 
 from __future__ import annotations
@@ -28,11 +28,11 @@ from trio_dynomite.cluster.links.acceptor import Answer
 from trio_dynomite.cluster.links.clocks import PROMPT_S
 from trio_dynomite.cluster.replication.batch import nothing_done
 from trio_dynomite.coordinator.limits.eviction import refusal_when_full
-from trio_dynomite.coordinator.loans.copies import KEYS_MAX, SAMPLE, Copies, Draw, Run
-from trio_dynomite.coordinator.loans.journal import Journal
-from trio_dynomite.coordinator.loans.ledger import Ledger
-from trio_dynomite.coordinator.loans.messages import WINDOW, level_on, may_write
-from trio_dynomite.coordinator.loans.search import Search, StandIns
+from trio_dynomite.coordinator.locks.commit_log import CommitLog
+from trio_dynomite.coordinator.locks.copies import KEYS_MAX, SAMPLE, Copies, Draw, Run
+from trio_dynomite.coordinator.locks.ledger import Ledger
+from trio_dynomite.coordinator.locks.messages import WINDOW, level_on, may_write
+from trio_dynomite.coordinator.locks.search import Search, StandIns
 from trio_dynomite.coordinator.requests.internal_commands import BEHIND, COMPARE, inner_of, note_passed
 from trio_dynomite.coordinator.requests.request import ReplyTo, Request, over_limit
 from trio_dynomite.coordinator.requests.router import ask
@@ -47,13 +47,13 @@ if TYPE_CHECKING:
     from trio_dynomite.commands.spec import CommandSpec
     from trio_dynomite.coordinator.limits.full_disk import FullDisk
     from trio_dynomite.coordinator.limits.load import Load
-    from trio_dynomite.coordinator.loans.messages import Post
+    from trio_dynomite.coordinator.locks.messages import Post
     from trio_dynomite.coordinator.replication.messages import HeldMessages
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.requests.router import Router
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
-NOT_BORROWED = nothing_done("the keys could not be borrowed from their primaries in time")
+NOT_LOCKED = nothing_done("the keys could not be borrowed from their primaries in time")
 _TOO_MANY = error(
     f"ERR a script or transaction can borrow {KEYS_MAX} keys, and this one needs more; nothing was written."
     " Divide it into smaller ones"
@@ -62,7 +62,7 @@ _ADVICE = "pass the keys in KEYS, give them one hash tag, or divide the work"
 _TOO_LONG = nothing_done(f"borrowing the keys takes too long; {_ADVICE}")
 _KEEPS_FINDING = nothing_done(f"the script uses other undeclared keys each time that it runs; {_ADVICE}")
 _TRIALS_MANY = 10
-"""A request that ends after this many trials has not just waited for a lender."""
+"""A request that ends after this many trials has not just waited for a participant."""
 _ROUNDS_MAX = 20
 """A request has at most so many times the timeouts of a request and a script: it may find keys forever."""
 _RECALL_S, _RECALL_CALLS = 0.1, 5
@@ -74,12 +74,12 @@ two recalls, one after the other."""
 _AHEAD = 200
 """This many requests behind a trial are looked at."""
 _FORESEEN_MAX = 2
-"""How often a request is tried before its turn. Its keys may depend on values that are not borrowed yet."""
+"""How often a request is tried before its turn. Its keys may depend on values that are not locked yet."""
 
 
 @define(eq=False)
 class Job(Request):
-    """A request that waits at the borrower."""
+    """A request that waits at the transaction coordinator."""
 
     number: int = field(kw_only=True)
     keys: dict[bytes, None] = field(kw_only=True)
@@ -143,7 +143,7 @@ class Job(Request):
 
     @property
     def may_move(self) -> bool:
-        """Whether it may go to another borrower, which would take its deadline for the first."""
+        """Whether it may go to a new transaction coordinator, which would take its deadline for the first."""
         return not self.is_extended or self._sender is None
 
     def look_at_sender(self) -> None:
@@ -154,11 +154,11 @@ class Job(Request):
         heard_s = sender.since_s if sender.link is None else sender.link.heard_s
         is_silent = self.post.roster.turn.mono_s - heard_s > self.post.deadlines.patience_s / 2
         if (is_silent or not sender.is_up) and not self.is_awaited:
-            self.done(NOT_BORROWED)
+            self.done(NOT_LOCKED)
 
     @property
     def is_collecting(self) -> bool:
-        """Whether it borrows very many keys."""
+        """Whether it locks very many keys."""
         return bool(self.asked or self.missing)
 
     def holds_on(self, keys: Iterable[bytes], since_s: float) -> bool:
@@ -168,7 +168,7 @@ class Job(Request):
         return is_finding and not self.keys.keys().isdisjoint(keys)
 
     def stand_ins(self, ledger: Ledger) -> StandIns | None:
-        """Return those for its next run. Wrong guesses must not use up the keys that it may borrow."""
+        """Return those for its next run. Wrong guesses must not use up the keys that it may lock."""
         if self.search is None:
             return None
         return self.search.stand_ins(
@@ -179,7 +179,7 @@ class Job(Request):
         """Add the keys of a run, before which it had `known` keys. Return whether it has all of them now.
 
         A trial that finds too many proves nothing, since a search may end at a key that counted as absent.
-        So only the first of them are added, until it has all that it may borrow. They double its keys at
+        So only the first of them are added, until it has all that it may lock. They double its keys at
         most, and leave room for those that it needs after the search."""
         new = [key for key in keys if key not in self.keys]
         is_cut = known < KEYS_MAX < len(self.keys) + len(new)
@@ -189,8 +189,8 @@ class Job(Request):
         self.keys |= dict.fromkeys(new)
         return not is_cut
 
-    def borrow(self, ledger: Ledger) -> list[bytes]:
-        """Borrow the keys that it lacks, or begin to collect them. Return the first ones."""
+    def acquire(self, ledger: Ledger) -> list[bytes]:
+        """Lock the keys that it lacks, or begin to collect them. Return the first ones."""
         lacking = ledger.lacking(self.keys, self.number)
         if len(lacking) > WINDOW:
             self.collections += not self.is_collecting
@@ -226,12 +226,12 @@ class Job(Request):
         elif self.trials >= _TRIALS_MANY and self.search and self.search.is_set_back:
             self.done(_KEEPS_FINDING)
         else:
-            self.done(NOT_BORROWED)
+            self.done(NOT_LOCKED)
 
 
 @define(eq=False)
 class Recalled:
-    """A recall that waits at the borrower."""
+    """A recall that waits at the transaction coordinator."""
 
     keys: dict[bytes, None]
     answer: Reply
@@ -251,7 +251,7 @@ class Needed:
 
 
 @define(eq=False)
-class Borrower:
+class TxnCoordinator:
     """Does nothing on all nodes of a datacenter but one."""
 
     router: Router
@@ -260,7 +260,7 @@ class Borrower:
     disk: FullDisk
     messages: HeldMessages
     ledger: Ledger | None = None
-    """Its loans, while this node is the ready primary of the journal."""
+    """Its locks, while this node is the ready primary of the commit log."""
     _queue: list[Job | Recalled] = field(factory=list)
     _numbers: int = 0
     _window: int = WINDOW
@@ -272,10 +272,10 @@ class Borrower:
 
     @property
     def _replica_set(self) -> ReplicaSet:
-        return self.post.table.of_key(self.post.journal)
+        return self.post.table.of_key(self.post.commit_log)
 
     def submit(self, spec: CommandSpec, args: list[bytes], caller: Caller) -> bytes | None:
-        """Queue a request in its wrapper `SPAN`, or send it to the borrower."""
+        """Queue a request in its wrapper `SPAN`, or send it to the transaction coordinator."""
         if not self._replica_set.is_primary:
             return self.router.elsewhere(self._replica_set, spec, args, caller)
         inner, inner_args = inner_of(args[1:])
@@ -300,8 +300,8 @@ class Borrower:
         return None
 
     def _why_not(self, keys: Iterable[bytes], level: Level) -> bytes | None:
-        """Return the error if the journal or some keys have too few replicas."""
-        for replica_set in self.post.by_replica_set([self.post.journal, *keys]):
+        """Return the error if the commit log or some keys have too few replicas."""
+        for replica_set in self.post.by_replica_set([self.post.commit_log, *keys]):
             reason = replica_set.write_shortfall[level] or replica_set.write_shortfall[level_on(replica_set)]
             if reason is not None and not replica_set.may_recover:
                 self.load.counters.refused += 1
@@ -320,8 +320,8 @@ class Borrower:
         """Whether a tick may have work."""
         if self.ledger is not None and not self.ledger.is_idle:
             return True
-        has_journal = self.post.journal in self.post.roster.store.hidden.records
-        return bool(self._queue) or (has_journal and may_write(self._replica_set))
+        has_commit_log = self.post.commit_log in self.post.roster.store.hidden.records
+        return bool(self._queue) or (has_commit_log and may_write(self._replica_set))
 
     def tick(self) -> None:
         """Do what was left for later."""
@@ -344,7 +344,7 @@ class Borrower:
         replica_set, store = self._replica_set, self.post.roster.store
         if self.ledger is not None and not self.ledger.goes_on():
             self.ledger = None
-            store.unpin([self.post.journal])
+            store.unpin([self.post.commit_log])
         if not replica_set.is_primary:
             self._hand_over()
         elif self.ledger is not None and self.ledger.is_open and may_write(replica_set):
@@ -354,12 +354,12 @@ class Borrower:
             if (
                 self.ledger is None
                 and may_write(replica_set)
-                and store.when_here([self.post.journal], self.wake)
+                and store.when_here([self.post.commit_log], self.wake)
             ):
-                store.pin([self.post.journal])
+                store.pin([self.post.commit_log])
                 self.ledger = Ledger(
                     self.post,
-                    Journal(self.post, replica_set),
+                    CommitLog(self.post, replica_set),
                     Copies(self.post.executor, replica_set),
                     self.wake,
                 )
@@ -370,7 +370,7 @@ class Borrower:
             if isinstance(one, Recalled):
                 one.answer(None)
             elif not one.may_move:
-                one.done(NOT_BORROWED)
+                one.done(NOT_LOCKED)
             elif one.is_waiting and (reply := self.submit(one.spec, one.args, one)) is not None:
                 one.done(reply)
 
@@ -380,7 +380,7 @@ class Borrower:
             if now_s >= one.deadline_s:
                 one.expire()
             elif one.is_extended and one.is_unheard:  # its client has an error, and may go on
-                one.done(NOT_BORROWED)
+                one.done(NOT_LOCKED)
             return one.is_waiting
         is_late = now_s - one.since_s > self.post.deadlines.patience_s
         if is_late:
@@ -390,7 +390,7 @@ class Borrower:
     # Requests
 
     def _serve(self, ledger: Ledger) -> None:
-        """Run what can run, in order, then commit it and call the lenders."""
+        """Run what can run, in order, then commit it and call the participants."""
         queue, self._queue = deque(self._queue), []
         behind, names, collecting = set[bytes](), set[bytes](), list[Job]()
         done: list[tuple[Waiter, Level, Run]] = []
@@ -421,7 +421,7 @@ class Borrower:
         if done or ledger.has_news:
             ledger.commit(partial(self._committed, done))
         self._window = WINDOW // (len(collecting) or 1) or 1
-        ledger.call_lenders(self._numbers, Needed(behind, collecting) if collecting else behind)
+        ledger.call_participants(self._numbers, Needed(behind, collecting) if collecting else behind)
 
     def _passes(self, ledger: Ledger, recall: Recalled, searching: list[Job]) -> bool:
         """Whether a recall has waited long enough for the earlier requests on its keys.
@@ -436,7 +436,7 @@ class Borrower:
         return not is_held or waited_s > _SEARCH_SHARE * patience_s
 
     def _collect(self, ledger: Ledger, job: Job) -> bool:
-        """Borrow the next keys of a request that lacks very many. Return whether it is refused."""
+        """Lock the next keys of a request that lacks very many. Return whether it is refused."""
         job.collect(ledger, self._window)
         if not job.is_collecting:
             self.wake()
@@ -451,8 +451,8 @@ class Borrower:
         if job.after and job.after not in self.router.keyspace.passed:
             job.done(BEHIND)
             return True
-        lacking = job.borrow(ledger)
-        if lacking or ledger.journal.replica_set.write_shortfall[job.write_level] is not None:
+        lacking = job.acquire(ledger)
+        if lacking or ledger.commit_log.replica_set.write_shortfall[job.write_level] is not None:
             refusal = ledger.refusal(lacking) or self._why_not(lacking, job.write_level)
             if refusal is not None:
                 job.done(refusal)
@@ -468,21 +468,27 @@ class Borrower:
             job.done(refusal)
             return True
 
-        def are_lent(keys: Iterable[bytes]) -> bool:
+        def are_locked(keys: Iterable[bytes]) -> bool:
             has_all = job.add_keys(keys, known)
             self._stay_alive(job)
             is_as_before = len(job.keys) == known and not ledger.copies.overdue
-            return (is_as_before or (len(job.keys) <= KEYS_MAX and not job.borrow(ledger))) and has_all
+            return (is_as_before or (len(job.keys) <= KEYS_MAX and not job.acquire(ledger))) and has_all
 
         known, look_ahead = len(job.keys), partial(self._look_ahead, ledger, job, later)
-        eviction.lenders_are_full = is_full
+        eviction.participants_are_full = is_full
         is_small, stand_ins = known < SAMPLE.start, job.stand_ins(ledger)
         run = ledger.copies.run(
-            (spec, args), job.resp, job.draw, are_lent, look_ahead, wants_sample=is_small, stand_ins=stand_ins
+            (spec, args),
+            job.resp,
+            job.draw,
+            are_locked,
+            look_ahead,
+            wants_sample=is_small,
+            stand_ins=stand_ins,
         )
         if run is None:
             run = self._run_at_earlier_time(ledger, job, known)
-        eviction.lenders_are_full = None
+        eviction.participants_are_full = None
         self._stay_alive(job)
         if run is None:
             self._tried(job, stand_ins.depth if stand_ins else None)
@@ -505,16 +511,16 @@ class Borrower:
         if len(job.keys) > KEYS_MAX or not job.is_awaited:
             return None
 
-        def are_lent(keys: Iterable[bytes]) -> bool:
+        def are_locked(keys: Iterable[bytes]) -> bool:
             has_all = job.add_keys(keys, known)
             self._stay_alive(job)
             if (lacks := bool(ledger.lacking(keys, job.number))) and len(job.keys) <= KEYS_MAX:
-                job.borrow(ledger)
+                job.acquire(ledger)
             return has_all and not lacks
 
         self.load.counters.trials += 1
         earlier = evolve(draw, is_time_fixed=True)
-        return ledger.copies.run(inner_of(job.args[1:]), job.resp, earlier, are_lent, lambda: None)
+        return ledger.copies.run(inner_of(job.args[1:]), job.resp, earlier, are_locked, lambda: None)
 
     def _stay_alive(self, job: Job) -> None:
         """Send heartbeats between the long steps around a script on very many keys, as its clock does."""
@@ -523,9 +529,9 @@ class Borrower:
             self.post.note_progress(job.since_s)
 
     def _look_ahead(self, ledger: Ledger, tried: Job, later: Iterable[Job | Recalled]) -> None:
-        """Borrow what the requests that wait for a trial will probably need, such as a queue's next jobs.
+        """Lock what the requests that wait for a trial will probably need, such as a queue's next jobs.
 
-        A wrong guess costs a loan or another trial: each request runs only on keys that are borrowed."""
+        A wrong guess costs a lock or another trial: each request runs only on keys that are locked."""
         if tried.is_collecting:  # they pass it, or wait for long
             return
         keys, names = set(tried.keys), {tried.name}
@@ -540,7 +546,7 @@ class Borrower:
             self.load.counters.trials += 1
             found, is_long = ledger.copies.foresee(*inner_of(job.args[1:]), job.resp)
             job.keys |= found
-            job.borrow(ledger)
+            job.acquire(ledger)
             if is_long:
                 job.foreseen = _FORESEEN_MAX
                 return
@@ -578,7 +584,7 @@ class Borrower:
                 publish()
         if everywhere:  # also without messages: its client's next script may announce it
             waiter = self.messages.announcer(messages, run.reply).before(waiter)
-        # Other datacenters know no loans of this one, so their reads need a majority with the effects.
+        # Other datacenters know no locks of this one, so their reads need a majority with the effects.
         if run.keys and (everywhere or (level and run.effects and self._replica_set.remote)):
             self._compare(waiter, level, run.reply, list(run.keys), self.router.turn.mono_s)
         else:

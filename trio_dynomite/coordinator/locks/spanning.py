@@ -1,17 +1,19 @@
-"""Decide which of a client's requests go to the borrower, and keep them in the client's order.
+"""Decide which of a client's requests go to the transaction coordinator, and keep them in the client's order.
 
 Such a request may use any key. So it waits for the earlier requests of its connection, and the later ones
 wait for it.
 
 A script may use keys that it has not declared. It is first tried at the primary of its declared keys. If it
-**strays** to another slot or to a lent key, it is undone there and sent to the borrower. This node remembers
-which scripts do: they go there directly. The borrower sends back one that lists a hash tag.
+**strays** to another slot or to a locked key, it is undone there and sent to the transaction coordinator.
+This node remembers which scripts do: they go there directly. The transaction coordinator sends back one that
+lists a hash tag.
 
-Only scripts are pipelined: behind a script that goes to the same primary, or to the borrower as they do. Each
-names the attempt before it, and runs only if that one has succeeded there. Otherwise it is repeated in turn.
+Only scripts are pipelined: behind a script that goes to the same primary, or to the transaction coordinator
+as they do. Each names the attempt before it, and runs only if that one has succeeded there. Otherwise it is
+repeated in turn.
 
 After a change of the ring, a client's waiting requests run one by one, up to the last one that may need the
-borrower now. A node returns such a request undone if a peer has routed it by another ring.
+transaction coordinator now. A node returns such a request undone if a peer has routed it by another ring.
 """
 
 from __future__ import annotations
@@ -25,23 +27,23 @@ from attrs import define, field
 from trio_dynomite.cluster.replication.batch import is_unknown, nothing_done
 from trio_dynomite.commands.spec import CommandSpec, Gather, Routing
 from trio_dynomite.coordinator.forwarding.forward import Forward
-from trio_dynomite.coordinator.loans.borrower import NOT_BORROWED
+from trio_dynomite.coordinator.locks.txn_coordinator import NOT_LOCKED
 from trio_dynomite.coordinator.multi_key import atomic
 from trio_dynomite.coordinator.replication.doubt import RACKS
 from trio_dynomite.coordinator.requests import primary_reads
 from trio_dynomite.coordinator.requests.announcements import of_script, refusal_after
 from trio_dynomite.coordinator.requests.internal_commands import (
     BEHIND,
-    BLOCKED_BY_LOAN,
+    BLOCKED_BY_LOCK,
     LISTS,
-    ON_BORROWER,
+    ON_TXN_COORDINATOR,
     RUNS_SCRIPTS,
     SPAN,
     STRAYED,
     TOO_EARLY,
     TRY,
     TRY_READING,
-    leads_to_loan,
+    leads_to_lock,
     near,
     only_reads,
     scripts_of,
@@ -57,23 +59,23 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.roster import Roster
     from trio_dynomite.coordinator.forwarding.parking import Parking
     from trio_dynomite.coordinator.limits.load import Load
-    from trio_dynomite.coordinator.loans.borrower import Borrower
+    from trio_dynomite.coordinator.locks.txn_coordinator import TxnCoordinator
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.requests.router import Router
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
 _STRAYING_S = 10.0
-"""After a script has strayed, it goes directly to the borrower for this long."""
+"""After a script has strayed, it goes directly to the transaction coordinator for this long."""
 _SCRIPTS_MAX = 10_000
 _PIPELINED_MAX = 64
-"""The most scripts of a client at the borrower. Each may need its own rounds, while the others' time runs."""
-_CANNOT_LIST = error(ON_BORROWER)
+"""The most scripts of a client at the transaction coordinator. The rounds of each use up the others' time."""
+_CANNOT_LIST = error(ON_TXN_COORDINATOR)
 _LOST_READ = error("TIMEOUT the node that reads these keys did not answer")
 
 
 @define(eq=False)
 class Joint(Request):
-    """A request that is, or may become, one for the borrower. It is the caller of its attempts."""
+    """A request that is, or may become, one for the transaction coordinator; the caller of its attempts."""
 
     spanning: Spanning = field(kw_only=True)
     client: Lanes = field(kw_only=True)
@@ -81,15 +83,15 @@ class Joint(Request):
     script: int = 0
     """Identifies its scripts while it is tried at a primary; 0: it is not."""
     name: int = 0
-    """The same, also while it is with the borrower; 0 if its declared keys belong there."""
+    """The same, also while it is with the transaction coordinator; 0 if its declared keys belong there."""
     is_sent_back: bool = False
-    """Whether it has listed a hash tag at the borrower, so that only a primary can run it."""
+    """Whether it has listed a hash tag at the transaction coordinator, so that only a primary can run it."""
     attempt: bytes = b""
     """The name of its attempt, while that is under way."""
     reply: bytes | None = None
     """Its reply, if that came before it had a waiter."""
     since_s: float = 0.0
-    """When it was sent to the borrower."""
+    """When it was sent to the transaction coordinator."""
     lists_until_s: float = inf
     """Attempts that came too early to list keys are repeated until then."""
     repeats_until_s: float = inf
@@ -115,7 +117,7 @@ class Joint(Request):
         return self
 
     def start(self, after: bytes = b"") -> None:
-        """Try it at the primary of its keys, or send it to the borrower, behind the attempt `after`."""
+        """Try it at the primary of its keys, or the transaction coordinator, behind the attempt `after`."""
         if self.refusal:
             self._finish(error(self.refusal))
             return
@@ -128,7 +130,7 @@ class Joint(Request):
         else:
             self.since_s, self.lanes = spanning.router.turn.mono_s, NO_LANES
             names += b" %d %.0f" % (spanning.roster.node.id, self.until_ms)
-            reply = spanning.borrower.submit(SPAN, [SPAN.name.encode(), names, *self.args], self)
+            reply = spanning.txn_coordinator.submit(SPAN, [SPAN.name.encode(), names, *self.args], self)
         if reply is not None:
             self.done(reply)
 
@@ -152,13 +154,13 @@ class Joint(Request):
     def done(self, reply: bytes) -> None:
         """Pass on the reply, unless it says that the request must be repeated."""
         spanning, self.attempt = self.spanning, b""
-        now_s, deadlines = spanning.router.turn.mono_s, spanning.borrower.post.deadlines
+        now_s, deadlines = spanning.router.turn.mono_s, spanning.txn_coordinator.post.deadlines
         if self.is_sent_back:
-            reply = {STRAYED: _CANNOT_LIST, BLOCKED_BY_LOAN: TOO_EARLY}.get(reply, reply)
+            reply = {STRAYED: _CANNOT_LIST, BLOCKED_BY_LOCK: TOO_EARLY}.get(reply, reply)
         elif reply.startswith(LISTS) and not self.script:
             self.is_sent_back, self.script = True, self.name
             reply = reply if self.name else _CANNOT_LIST
-        if reply.startswith((LISTS, BEHIND, STRAYED, BLOCKED_BY_LOAN)):
+        if reply.startswith((LISTS, BEHIND, STRAYED, BLOCKED_BY_LOCK)):
             if reply.startswith(LISTS):
                 self.tag = b"" if self.spec.keys(self.args) else reply.removeprefix(LISTS)
             elif reply != BEHIND:
@@ -176,7 +178,7 @@ class Joint(Request):
         elif not self.script:
             counters = spanning.load.counters
             counters.spanning_s += now_s - self.since_s
-            if reply == NOT_BORROWED and self._repeats():
+            if reply == NOT_LOCKED and self._repeats():
                 spanning.parking.call(self.start_in_turn)
                 return
             counters.spanning += 1
@@ -199,14 +201,14 @@ class Joint(Request):
     def _repeats(self) -> bool:
         """Whether it gets another attempt, because a peer's long script has used up this one.
 
-        It outlasts one script of a lender. After one of the borrower, which may be its own trial, only one
-        attempt follows."""
-        post, turn = self.spanning.borrower.post, self.spanning.router.turn
+        It outlasts one script of a participant. After one of the transaction coordinator, which may be its
+        own trial, only one attempt follows."""
+        post, turn = self.spanning.txn_coordinator.post, self.spanning.router.turn
         may_repeat = turn.mono_s < self.repeats_until_s
         if not (may_repeat and post.deadlines.may_repeat(self.since_s, self.until_ms, turn)):
             return False
-        borrower = post.table.of_key(post.journal).primary or post.roster.busy
-        script_s = 0.0 if borrower.busy_s > self.since_s else post.roster.keyspace.scripts.time_max_s
+        txn_coordinator = post.table.of_key(post.commit_log).primary or post.roster.busy
+        script_s = 0.0 if txn_coordinator.busy_s > self.since_s else post.roster.keyspace.scripts.time_max_s
         self.repeats_until_s = min(self.repeats_until_s, turn.mono_s + script_s)
         return True
 
@@ -218,21 +220,21 @@ class Spanning:
     router: Router
     roster: Roster
     load: Load
-    borrower: Borrower
+    txn_coordinator: TxnCoordinator
     parking: Parking
     _scripts: dict[int, float] = field(factory=dict)
-    """For each script that has strayed, until when it goes to the borrower."""
+    """For each script that has strayed, until when it goes to the transaction coordinator."""
     _attempts: int = 0
 
     @property
     def is_wide(self) -> bool:
-        """Whether quorum writes of several keys need the borrower even on one replica set."""
+        """Whether quorum writes of several keys need the transaction coordinator even on one replica set."""
         return len(self.router.table.replica_sets[0].order) > RACKS
 
-    def is_for_borrower(
+    def is_for_txn_coordinator(
         self, spec: CommandSpec, args: list[bytes], caller: Caller, script: bytes = b""
     ) -> bool:
-        """Whether the declared keys of a request call for the borrower."""
+        """Whether the declared keys of a request call for the transaction coordinator."""
         keys, level = spec.keys(args), caller.write_level if spec.write else caller.read_level
         replica_sets = atomic.replica_sets_of(self.router, keys)
         if (
@@ -251,7 +253,7 @@ class Spanning:
     def submit(self, spec: CommandSpec, args: list[bytes], caller: Caller, script: bytes) -> bytes | None:
         """As `Router.submit_joint`."""
         if spec is SPAN:
-            return self.borrower.submit(spec, args, caller)
+            return self.txn_coordinator.submit(spec, args, caller)
         if spec is TRY or spec is TRY_READING:
             return atomic.submit(self.router, spec, args, caller)
         client = None if isinstance(caller, Request) else caller.lanes
@@ -269,7 +271,7 @@ class Spanning:
         if spec is SPAN or spec is TRY or spec is TRY_READING:
             return False
         script = scripts_of(self.router.keyspace, spec, args)
-        return self.is_for_borrower(spec, args, request, script) or (bool(script) and self.may_stray())
+        return self.is_for_txn_coordinator(spec, args, request, script) or (bool(script) and self.may_stray())
 
     def submit_alone(self, request: Request) -> bytes | None:
         """As in `Router`."""
@@ -282,7 +284,7 @@ class Spanning:
     def _submit(
         self, spec: CommandSpec, args: list[bytes], caller: Caller, script: bytes, client: Lanes | None
     ) -> bytes | None:
-        if self.is_for_borrower(spec, args, caller, script) or self._chases_loans(spec, args, caller):
+        if self.is_for_txn_coordinator(spec, args, caller, script) or self._chases_locks(spec, args, caller):
             lanes = Lanes() if client is None else client
             joint = Joint.of(caller, spec, args, NOBODY, spanning=self, client=lanes)
             return self._start(joint, caller, is_script=bool(script))
@@ -296,33 +298,33 @@ class Spanning:
             joint.script = name
         return self._start(joint, caller, is_script=True)
 
-    def _chases_loans(self, spec: CommandSpec, args: list[bytes], caller: Caller) -> bool:
-        """Whether a SORT has waited, and finds lent keys. Each recall of its source could bring new ones."""
+    def _chases_locks(self, spec: CommandSpec, args: list[bytes], caller: Caller) -> bool:
+        """Whether a SORT has waited, and finds locked keys. Each recall of its source could bring more."""
         if not isinstance(caller, Forward) or caller.read_level is Level.DC_EACH_SAFE_QUORUM:
             return False
-        return leads_to_loan(self.router.keyspace, spec, args)
+        return leads_to_lock(self.router.keyspace, spec, args)
 
     def may_follow(self, client: Lanes, spec: CommandSpec | None) -> bool:
         """Whether a client may submit a command while it has `joints`."""
         has_room = len(client.joints) < _PIPELINED_MAX or bool(client.joints[-1].script)
         return has_room and spec is not None and spec.name in RUNS_SCRIPTS
 
-    def are_at_borrower(self, client: Lanes, unanswered: int) -> bool:
-        """Whether all of a client's `unanswered` requests are with the borrower. A script that follows them
-        announces nothing too early: it is committed behind them, or waits for their replies."""
+    def are_at_txn_coordinator(self, client: Lanes, unanswered: int) -> bool:
+        """Whether all of a client's `unanswered` requests are with the transaction coordinator. A script that
+        follows them announces nothing too early: it is committed behind them, or waits for their replies."""
         return 0 < unanswered == len(client.joints) and not client.joints[-1].script
 
     def may_stray(self) -> bool:
         """Whether a script may need keys that the primary of its declared keys cannot give it."""
         replica_sets, store = self.router.table.replica_sets, self.roster.store
         is_simple = len(replica_sets) == 1 and not self.is_wide and not store.capabilities.is_remote
-        # The only replica set can be divided before the script runs, and loans can be left from a larger
+        # The only replica set can be divided before the script runs, and key locks can be left from a larger
         # ring.
         is_settled = is_simple and replica_sets[0].is_settled and not store.hidden.records
         return not is_settled
 
     def note_straying(self, script: int) -> None:
-        """Send a script directly to the borrower for a while."""
+        """Send a script directly to the transaction coordinator for a while."""
         if len(self._scripts) >= _SCRIPTS_MAX:
             self._scripts.clear()
         self._scripts[script] = self.router.turn.mono_s + _STRAYING_S

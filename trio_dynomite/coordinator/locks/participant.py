@@ -1,8 +1,8 @@
-"""The lender: what the primary of some keys does for the borrower.
+"""The participant: what the primary of some keys does for the transaction coordinator.
 
-It lends the keys, merges the committed effects, and takes the keys back. Each is answered when a majority has
-it, and can be repeated. A loan holds the borrower's **ticket**, which grows with each of its calls and from
-one borrower to the next. So a call that comes late ends no newer loan.
+It locks the keys, merges the committed effects, and takes the keys back. Each is answered when a majority has
+it, and can be repeated. A lock holds the transaction coordinator's **fencing token**, which grows with each
+of its calls and from one transaction coordinator to the next. So a call that comes late ends no newer lock.
 """
 
 from __future__ import annotations
@@ -15,42 +15,42 @@ from typing import TYPE_CHECKING
 from attrs import define, field
 
 from trio_dynomite.cluster.replication.batch import Batch
-from trio_dynomite.coordinator.loans.messages import may_write
-from trio_dynomite.coordinator.loans.trails import Trails
+from trio_dynomite.coordinator.locks.messages import may_write
+from trio_dynomite.coordinator.locks.trails import Trails
 from trio_dynomite.coordinator.requests.internal_commands import PROBE
 from trio_dynomite.data.digests import mixed
 from trio_dynomite.data.effect import OFFER, RECORD, pack_record
 from trio_dynomite.data.record import ABSENT, EXPIRES, STAMP, VALUE, digest, written
 from trio_dynomite.data.stamp import NODE_BITS, pack
-from trio_dynomite.protocol.calls import Applied, Apply, Borrow, Copy, GiveBack, Lent
+from trio_dynomite.protocol.calls import Applied, Apply, Copy, LockedKeys, LockKeys, UnlockKeys
 from trio_dynomite.protocol.frames import encode_body
-from trio_dynomite.storage.expiry import expire_before_loan
+from trio_dynomite.storage.expiry import expire_before_lock
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.links.broadcast import Reply
     from trio_dynomite.coordinator.limits.full_disk import FullDisk
-    from trio_dynomite.coordinator.loans.messages import Post
-    from trio_dynomite.coordinator.loans.recalls import Recalls
+    from trio_dynomite.coordinator.locks.messages import Post
+    from trio_dynomite.coordinator.locks.recalls import Recalls
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
 
 @define(eq=False)
-class Lender:
-    """Answers the borrower's calls on one node."""
+class Participant:
+    """Answers the transaction coordinator's calls on one node."""
 
     post: Post
     recalls: Recalls
     disk: FullDisk
     trails: Trails = field(init=False)
     _flushes: Counter[ReplicaSet] = field(factory=Counter)
-    """For each replica set, the flushes that wait for its keys. It lends none meanwhile."""
+    """For each replica set, the flushes that wait for its keys. It locks none meanwhile."""
 
     def __attrs_post_init__(self) -> None:
         self.trails, executor = Trails(self.post.roster), self.post.executor
         executor.followed, executor.on_followed = self.trails.of_key, self.trails.add
-        self.post.listen(Borrow, self._lend)
+        self.post.listen(LockKeys, self._lock_keys)
         self.post.listen(Apply, self._apply)
-        self.post.listen(GiveBack, self._take_back)
+        self.post.listen(UnlockKeys, self._take_back)
 
     def _replica_set(self, keys: list[bytes], answer: Reply, again: Callable[[], None]) -> ReplicaSet | None:
         """Return the replica set of a call that can be served now. Otherwise it is answered, or repeated when
@@ -65,38 +65,42 @@ class Lender:
         names = [name for key in keys for name in (key, prefix + key) if not store.refusal([name])]
         return replica_set if store.when_here(names, again) else None
 
-    def _newer_ticket(self, call: Borrow | GiveBack) -> bytes | None:
-        """Return the ticket of a loan that is newer than the call."""
+    def _newer_fencing_token(self, call: LockKeys | UnlockKeys) -> bytes | None:
+        """Return the fencing token of a lock that is newer than the call."""
         store, recalls = self.post.roster.store, self.recalls
-        names = [recalls.prefix + key for key in call.keys if key in recalls.loans]
+        names = [recalls.prefix + key for key in call.keys if key in recalls.locks]
         newest: bytes = max(
             [store.get(store.hidden.records[name][0], name)[VALUE] for name in names] or [b""]
         )
-        return newest if newest > call.ticket else None
+        return newest if newest > call.fencing_token else None
 
-    def _write_loan(self, slot: int, key: bytes, ticket: bytes | None) -> None:
+    def _write_lock(self, slot: int, key: bytes, fencing_token: bytes | None) -> None:
         """As a whole record, so that the index of hidden records sees it on every replica."""
         keyspace, name = self.post.roster.keyspace, self.recalls.prefix + key
         stamp = keyspace.clock.next()
-        keyspace.store.put(slot, name, stamp, ticket, 0)
-        keyspace.add_effect(RECORD, slot, name, stamp >> NODE_BITS, pack_record(written(stamp, ticket)), 0)
+        keyspace.store.put(slot, name, stamp, fencing_token, 0)
+        keyspace.add_effect(
+            RECORD, slot, name, stamp >> NODE_BITS, pack_record(written(stamp, fencing_token)), 0
+        )
 
-    def _lend(self, call: Borrow, answer: Reply) -> None:
-        replica_set = self._replica_set(call.keys, answer, partial(self._lend, call, answer))
+    def _lock_keys(self, call: LockKeys, answer: Reply) -> None:
+        replica_set = self._replica_set(call.keys, answer, partial(self._lock_keys, call, answer))
         if replica_set is None:
             return
         keyspace, store = self.post.roster.keyspace, self.post.roster.store
         if (
-            (newer := self._newer_ticket(call))
+            (newer := self._newer_fencing_token(call))
             or self._flushes[replica_set]
             or store.health.failure is not None
         ):
             answer(newer)
             return
         if store.refusal(call.keys):
-            answer(Lent(b"", False, [], {key: why for key in call.keys if (why := store.refusal([key]))}))
+            answer(
+                LockedKeys(b"", False, [], {key: why for key in call.keys if (why := store.refusal([key]))})
+            )
             return
-        lent = Lent(b"", self.disk.makes_no_room(), [])
+        locked = LockedKeys(b"", self.disk.makes_no_room(), [])
 
         def change() -> None:
             keyspace.evict_lost(call.keys)
@@ -105,20 +109,23 @@ class Lender:
             )
             for key, kept in zip(call.keys, call.digests, strict=True):
                 slot = store.slot_of(key)
-                expire_before_loan(store, key, keyspace.now_ms)
-                lent.copies.append(self._copy(slot, key, kept, inherited_until))
-                # A replica acknowledges an offer when it has this version: the borrower reads no other.
+                expire_before_lock(store, key, keyspace.now_ms)
+                locked.copies.append(self._copy(slot, key, kept, inherited_until))
+                # A replica acknowledges an offer when it has this version: the transaction coordinator reads
+                # no other.
                 offer = mixed(store.digest_here(slot, key))
                 keyspace.add_effect(OFFER, slot, key, keyspace.clock.last >> NODE_BITS, offer, 0)
-                self._write_loan(slot, key, call.ticket)
-            lent.stamp = pack(keyspace.clock.last)
+                self._write_lock(slot, key, call.fencing_token)
+            locked.stamp = pack(keyspace.clock.last)
 
         # Clients' caches drop the keys now, as on the other replicas: the effects come after the replies.
         self.recalls.forwarder.on_read_elsewhere(PROBE, [b"", *call.keys])
-        self.post.write(replica_set, change, lambda failure: answer(None if failure else lent), for_all=True)
+        self.post.write(
+            replica_set, change, lambda failure: answer(None if failure else locked), for_all=True
+        )
 
     def _copy(self, slot: int, key: bytes, kept: int, inherited_until: int) -> Copy:
-        """Describe a key for the borrower, which has the version with the digest `kept`.
+        """Describe a key for the transaction coordinator, which has the version with the digest `kept`.
 
         `inherited_until`: a late write of an earlier primary may replace a value that is no newer."""
         store, keyspace = self.post.roster.store, self.post.roster.keyspace
@@ -141,7 +148,7 @@ class Lender:
         )
 
     def _may_get_late_writes(self, replica_set: ReplicaSet) -> bool:
-        """Whether an unread replica may have writes of an earlier primary that a loan does not overrule."""
+        """Whether an unread replica may have writes of an earlier primary that a lock does not overrule."""
         unread = [peer.node.id for peer in replica_set.copies if not peer.agrees(replica_set.number)]
         are_overruled = replica_set.is_guarded and all(map(self.post.roster.are_in_order, unread))
         return not replica_set.is_settled or (bool(unread) and not are_overruled)
@@ -150,11 +157,11 @@ class Lender:
         replica_set = self._replica_set(call.keys, answer, partial(self._apply, call, answer))
         if replica_set is None:
             return
-        replica, loans = self.post.roster.replica, self.recalls.loans
-        if replica.store.health.has_unstored:  # the journal must keep the effects: a crash would lose them
+        replica, locks = self.post.roster.replica, self.recalls.locks
+        if replica.store.health.has_unstored:  # the commit log must keep the effects: a crash would lose them
             answer(None)
             return
-        applied = Applied([], [key for key in call.keys if key not in loans], self.disk.makes_no_room())
+        applied = Applied([], [key for key in call.keys if key not in locks], self.disk.makes_no_room())
         batches = []
         for body in call.bodies:
             origin, effects = replica.store.read_effects(memoryview(body))
@@ -162,17 +169,17 @@ class Lender:
             batches.append(Batch(effects, origin=origin))
         self.post.pass_on(replica_set, batches, lambda failure: answer(None if failure else applied))
 
-    def _take_back(self, call: GiveBack, answer: Reply) -> None:
+    def _take_back(self, call: UnlockKeys, answer: Reply) -> None:
         replica_set = self._replica_set(call.keys, answer, partial(self._take_back, call, answer))
         if replica_set is None:
             return
-        if newer := self._newer_ticket(call):
+        if newer := self._newer_fencing_token(call):
             answer(newer)
             return
 
         def change() -> None:
-            for key in call.keys:  # also without a loan here: another replica may have one
-                self._write_loan(self.post.roster.store.slot_of(key), key, None)
+            for key in call.keys:  # also without a lock here: another replica may have one
+                self._write_lock(self.post.roster.store.slot_of(key), key, None)
 
         self.post.write(replica_set, change, lambda failure: answer(None if failure else True), for_all=True)
         for key in call.kept:
@@ -180,7 +187,7 @@ class Lender:
         self.recalls.wake(replica_set)
 
     def when_back(self, replica_set: ReplicaSet, slots: range, then: Callable[[], None]) -> bool:
-        """Whether no key of a replica set is lent in these slots, so that they can be flushed. If not, they
+        """Whether no key of a replica set is locked in these slots, so that they can be flushed. If not, they
         are recalled, and `then` is called to try again."""
         of_key = self.post.table.of_key
         keys = [key for key in self.recalls.between(slots[0], slots[-1]) if of_key(key) is replica_set]

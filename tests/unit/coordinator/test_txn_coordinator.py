@@ -1,4 +1,4 @@
-"""The deadlines and limits of the borrower, with a small window of keys."""
+"""The deadlines and limits of the transaction coordinator, with a small window of keys."""
 
 from collections.abc import Callable
 from itertools import permutations
@@ -9,11 +9,11 @@ import pytest
 
 from tests.unit.simulated.spanning import QUORUM, Client, Cluster, started
 from trio_dynomite.cluster.links.broadcast import Reply
-from trio_dynomite.coordinator.loans import borrower, copies, ledger, recalls
-from trio_dynomite.coordinator.loans.messages import Post
+from trio_dynomite.coordinator.locks import copies, ledger, recalls, txn_coordinator
+from trio_dynomite.coordinator.locks.messages import Post
 from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
-from trio_dynomite.protocol.calls import Apply, Borrow, GiveBack, Recall
+from trio_dynomite.protocol.calls import Apply, LockKeys, Recall, UnlockKeys
 from trio_dynomite.server.script_clock import ScriptClock
 from trio_dynomite.storage import undo
 
@@ -33,16 +33,16 @@ EXISTS = ["EXISTS", "jobs", *[f"job:{at}" for at in range(JOBS)]]
 
 @pytest.fixture(autouse=True)
 def small_window(monkeypatch: pytest.MonkeyPatch) -> None:
-    for module in (borrower, ledger, recalls):
+    for module in (txn_coordinator, ledger, recalls):
         monkeypatch.setattr(module, "WINDOW", WINDOW)
 
 
 def with_jobs(*racks: list[int]) -> tuple[Cluster, Client]:
-    """Return a cluster with jobs, and a client of another node than the borrower."""
+    """Return a cluster with jobs, and a client of another node than the transaction coordinator."""
     cluster = started(*racks)
     for node in cluster.simulation.nodes.values():
         node.set_script_speed(0)  # otherwise a simulated script ends at its first look at the clock
-    client = cluster.client(next(name for name in cluster.names if name != cluster.borrower), QUORUM)
+    client = cluster.client(next(name for name in cluster.names if name != cluster.txn_coordinator), QUORUM)
     client(*[f"SET job:{at} 1" for at in range(JOBS)], ["RPUSH", "jobs", *map(str, range(JOBS))])
     return cluster, client
 
@@ -52,14 +52,14 @@ def test_script_locks_keys_for_longer_than_any_timeout_while_others_are_served(
     racks: list[int], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     cluster, client = with_jobs(racks)
-    simulation, call, borrowed = cluster.simulation, Post.call, list[bytes]()
+    simulation, call, locked = cluster.simulation, Post.call, list[bytes]()
 
     def slowly(
-        post: Post, replica_set: object, sent: Borrow | Apply | GiveBack | Recall, answer: object
+        post: Post, replica_set: object, sent: LockKeys | Apply | UnlockKeys | Recall, answer: object
     ) -> None:
         assert isinstance(sent, Recall) or len(sent.keys) <= 3 * WINDOW
-        is_slow = isinstance(sent, Borrow) and sent.keys[0].startswith(b"job:")
-        borrowed.extend(sent.keys if is_slow else ())
+        is_slow = isinstance(sent, LockKeys) and sent.keys[0].startswith(b"job:")
+        locked.extend(sent.keys if is_slow else ())
         node = simulation.nodes[post.roster.node.name]
         simulation.timeline.after(
             0.4 * is_slow, lambda: node.turn(lambda: call(post, replica_set, sent, answer))
@@ -75,39 +75,39 @@ def test_script_locks_keys_for_longer_than_any_timeout_while_others_are_served(
 
     cluster.run_until(lambda: replies, 10)
     assert simulation.timeline.now_s > began_s + 5
-    assert (replies, cluster.count("trials") <= 3, len(borrowed)) == ([JOBS], True, 2 * JOBS)
-    cluster.run_until(lambda: not cluster.has_loans)
+    assert (replies, cluster.count("trials") <= 3, len(locked)) == ([JOBS], True, 2 * JOBS)
+    cluster.run_until(lambda: not cluster.has_locks)
     assert other.all(EXISTS, "GET events") == [0, b"3"]
     assert [note for note in simulation.notes if "peer.down" in note] == []
 
 
 def test_script_ends_with_the_connection_once_its_first_deadline_has_passed() -> None:
     cluster, client = with_jobs([1, 1, 1])
-    network, node = cluster.simulation.network, cluster.simulation.nodes[cluster.borrower]
+    network, node = cluster.simulation.network, cluster.simulation.nodes[cluster.txn_coordinator]
     network.delay_min_s = network.delay_max_s = 0.04
     client.send(CLEAN)
-    cluster.run_until(lambda: cluster.count("borrowed") > 2 * JOBS - WINDOW)
+    cluster.run_until(lambda: cluster.count("locked") > 2 * JOBS - WINDOW)
     (acceptor,) = [
         one for one in node.coordinator.roster.acceptors if one.peer.name == client.connection.node.name
     ]
     node.turn(lambda: acceptor.pipe.close("for the test"))
 
-    cluster.run_until(lambda: not cluster.has_loans, 15)
-    assert cluster.client(cluster.borrower)("LLEN jobs") == JOBS
+    cluster.run_until(lambda: not cluster.has_locks, 15)
+    assert cluster.client(cluster.txn_coordinator)("LLEN jobs") == JOBS
 
 
-def holding_loans(cluster: Cluster, name: str) -> Callable[[], None]:
-    """Keep a borrower busy, and waiting for its own keys. Return what lends them."""
+def holding_locks(cluster: Cluster, name: str) -> Callable[[], None]:
+    """Keep a transaction coordinator busy, and waiting for its own keys. Return what locks them."""
     node = cluster.simulation.nodes[name]
-    post = node.coordinator.router.loans.borrower.post
-    lend, held = post._listeners[Borrow], list[tuple[Borrow, Reply]]()
-    post._listeners[Borrow] = lambda *call: held.append(call)
+    post = node.coordinator.router.locks.txn_coordinator.post
+    lock_keys, held = post._listeners[LockKeys], list[tuple[LockKeys, Reply]]()
+    post._listeners[LockKeys] = lambda *call: held.append(call)
     post._busy_s = inf  # as while another request collects keys
 
     def release() -> None:
-        post._listeners[Borrow] = lend
+        post._listeners[LockKeys] = lock_keys
         assert held
-        node.turn(lambda: [lend(*call) for call in held])
+        node.turn(lambda: [lock_keys(*call) for call in held])
         cluster.simulation.run_for(0.5)
 
     return release
@@ -120,28 +120,28 @@ def cut(cluster: Cluster, *names: str) -> None:
 
 def test_request_does_not_start_after_its_client_got_unknown() -> None:
     cluster = started()
-    client, release = cluster.client(level=QUORUM), holding_loans(cluster, cluster.borrower)
+    client, release = cluster.client(level=QUORUM), holding_locks(cluster, cluster.txn_coordinator)
     replies = client.send("MSETNX $b 1 $c 1")
     cluster.simulation.run_for(2.5)
     assert replies == []
 
-    cut(cluster, cluster.borrower, client.connection.node.name)
+    cut(cluster, cluster.txn_coordinator, client.connection.node.name)
     cluster.run_until(lambda: replies)
     release()
     assert replies[0].startswith("UNKNOWN")
-    assert cluster.client(cluster.borrower, QUORUM)("EXISTS $c") == 0
+    assert cluster.client(cluster.txn_coordinator, QUORUM)("EXISTS $c") == 0
 
 
 def test_forwarded_request_never_starts_after_its_error() -> None:
     cluster = started()
     first, second, third = cluster.simulation.nodes[
-        cluster.borrower
-    ].coordinator.router.loans.borrower._replica_set.local_names
+        cluster.txn_coordinator
+    ].coordinator.router.locks.txn_coordinator._replica_set.local_names
     (key,) = [key for key in cluster.keys if cluster.primary(cluster.keys[key]) == second]
     cut(cluster, first, third)
     cluster.simulation.run_for(3)
 
-    client, release = cluster.client(third, QUORUM), holding_loans(cluster, first)
+    client, release = cluster.client(third, QUORUM), holding_locks(cluster, first)
     assert client(f"MSETNX {key} 1 $c 1").startswith(("UNKNOWN", "NOREPLICAS"))
     release()
     assert cluster.client(first, QUORUM)("EXISTS $c") == 0
@@ -151,53 +151,53 @@ def test_former_transaction_coordinator_returns_a_request_with_an_extended_deadl
     cluster = started()
     simulation = cluster.simulation
     first, second, third = simulation.nodes[
-        cluster.borrower
-    ].coordinator.router.loans.borrower._replica_set.local_names
+        cluster.txn_coordinator
+    ].coordinator.router.locks.txn_coordinator._replica_set.local_names
     simulation.crash(first)
     simulation.run_for(0.5)
-    holding_loans(cluster, second)
+    holding_locks(cluster, second)
     replies = cluster.client(third, QUORUM).send("MSETNX $a 1 $b 1 $c 1")
     simulation.run_for(2.5)
-    (job,) = simulation.nodes[second].coordinator.router.loans.borrower._queue
-    assert isinstance(job, borrower.Job)
+    (job,) = simulation.nodes[second].coordinator.router.locks.txn_coordinator._queue
+    assert isinstance(job, txn_coordinator.Job)
     job.lanes = Lanes(is_remote=True)  # as at a second attempt, which may be passed on
 
     simulation.restart(first)
-    queue = simulation.nodes[first].coordinator.router.loans.borrower
+    queue = simulation.nodes[first].coordinator.router.locks.txn_coordinator
     cluster.run_until(lambda: queue._queue or replies)
-    assert job.name not in [one.name for one in queue._queue if isinstance(one, borrower.Job)]
+    assert job.name not in [one.name for one in queue._queue if isinstance(one, txn_coordinator.Job)]
 
 
 @pytest.mark.parametrize(("left_s", "runs"), [(2.9, 0), (4.0, 1)])
 def test_busy_transaction_coordinator_obeys_the_deadline_of_the_client(left_s: float, runs: int) -> None:
     cluster = started()
-    client, release = cluster.client(level=QUORUM), holding_loans(cluster, cluster.borrower)
+    client, release = cluster.client(level=QUORUM), holding_locks(cluster, cluster.txn_coordinator)
     client(f"DYNO_CONFIG:CONN_DEADLINE {client('DYNO_CONFIG:CONN_DEADLINE') + 1000 * left_s:.0f}")
     client.send("MSETNX $b 1 $c 1")
     cluster.simulation.run_for(3)
     release()
-    assert cluster.client(cluster.borrower, QUORUM)("EXISTS $c") == runs
+    assert cluster.client(cluster.txn_coordinator, QUORUM)("EXISTS $c") == runs
 
 
-@pytest.mark.parametrize(("request_", "loans"), [(CLEAN, JOBS), (["MSETNX", *map(str, range(4 * JOBS))], 0)])
+@pytest.mark.parametrize(("request_", "locks"), [(CLEAN, JOBS), (["MSETNX", *map(str, range(4 * JOBS))], 0)])
 def test_request_on_too_many_keys_is_refused_before_it_exceeds_the_limit(
-    request_: list[str], loans: int, monkeypatch: pytest.MonkeyPatch
+    request_: list[str], locks: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    for module in (borrower, copies):
+    for module in (txn_coordinator, copies):
         monkeypatch.setattr(module, "KEYS_MAX", JOBS)
     cluster, client = with_jobs([1, 1, 1])
     assert "needs more; nothing was written" in client(request_)
-    assert cluster.count("borrowed") <= loans
+    assert cluster.count("locked") <= locks
     assert client.all(EXISTS, "DBSIZE") == [JOBS + 1] * 2
 
 
 def test_script_whose_locks_take_too_long_fails_and_writes_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(borrower, "_ROUNDS_MAX", 0.5)
+    monkeypatch.setattr(txn_coordinator, "_ROUNDS_MAX", 0.5)
     cluster, client = with_jobs([1, 1, 1])
     network = cluster.simulation.network
     network.delay_min_s = network.delay_max_s = 0.08
     assert "takes too long" in client(CLEAN)
-    cluster.run_until(lambda: not cluster.has_loans, 15)
+    cluster.run_until(lambda: not cluster.has_locks, 15)
     assert client(EXISTS) == JOBS + 1
 
 
@@ -215,7 +215,7 @@ def test_long_script_whose_keys_cannot_be_locked_in_time_gets_noreplicas(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     cluster = started()
-    simulation, node = cluster.simulation, cluster.simulation.nodes[cluster.borrower]
+    simulation, node = cluster.simulation, cluster.simulation.nodes[cluster.txn_coordinator]
 
     def look() -> float:
         node.keep_busy(0.1 + 1e-3)
@@ -234,8 +234,9 @@ def test_long_script_whose_keys_cannot_be_locked_in_time_gets_noreplicas(
         node.coordinator.roster, look, lambda: simulation.timeline.now_s
     ).read
     client = cluster.client(next(name for name in cluster.names if name != node.name))
-    # A node on a busy machine waits longer, and so gets the borrower's error.
-    client.connection.node.coordinator.router.loans.spanning.borrower.post.deadlines.request_timeout_s += 0.5
+    # A node on a busy machine waits longer, and so gets the transaction coordinator's error.
+    post = client.connection.node.coordinator.router.locks.spanning.txn_coordinator.post
+    post.deadlines.request_timeout_s += 0.5
     script = "for i = 1, 30000 do end return redis.call('INCR', ARGV[1])"
 
     replies = client.send(["EVAL", script, "2", "$a", "$b", "$c"])

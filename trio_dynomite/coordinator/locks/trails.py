@@ -1,10 +1,10 @@
-"""Trails: the writes to a large value since it was given back, while the borrower keeps its copy.
+"""Trails: the writes to a large value since its unlock, while the transaction coordinator keeps its copy.
 
-The next loan then sends these effects instead of the value. So a long queue that both single commands and
-transactions write is sent once. A trail may miss a change, such as one of another datacenter: the borrower
-compares digests, and asks for the whole value if they differ.
+The next lock then sends these effects instead of the value. So a long queue that both single commands and
+transactions write is sent once. A trail may miss a change, such as one of another datacenter: the transaction
+coordinator compares digests, and asks for the whole value if they differ.
 
-All replicas get a whole list or stream twice if a transaction on borrowed keys makes its first change since a
+All replicas get a whole list or stream twice if a transaction on locked keys makes its first change since a
 failover, while the ring changes or a replica is away.
 """
 
@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
-from trio_dynomite.coordinator.loans.copies import KEPT_S
-from trio_dynomite.coordinator.loans.messages import bodies_of
+from trio_dynomite.coordinator.locks.copies import KEPT_S
+from trio_dynomite.coordinator.locks.messages import bodies_of
 from trio_dynomite.data.digests import mixed
 from trio_dynomite.data.effect import FIELDS, Flat
 
@@ -41,7 +41,7 @@ class Trail:
 
 @define(eq=False)
 class Trails:
-    """The trails of one lender."""
+    """The trails of one participant."""
 
     roster: Roster
     of_key: dict[bytes, Trail] = field(factory=dict)

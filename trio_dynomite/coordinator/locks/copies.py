@@ -1,10 +1,10 @@
-"""The borrower's copies of keys, and the requests that run on them.
+"""The transaction coordinator's copies of keys, and the requests that run on them.
 
 They are in a store of their own, in memory, so nothing else on this node can see what is not committed. A
-script may use keys that it has not declared. Those that are not borrowed count as absent, and the run is a
-**trial**: it is undone, and has found the keys to borrow. Without their values it might never end, so it is
+script may use keys that it has not declared. Those that are not locked count as absent, and the run is a
+**trial**: it is undone, and has found the keys to lock. Without their values it might never end, so it is
 stopped when it finds no more. It may also search until it finds a key that exists, such as the first job
-that was not deleted. So the first trial with very many keys is stopped at a **sample**, which is borrowed.
+that was not deleted. So the first trial with very many keys is stopped at a **sample**, which is locked.
 So is the beginning of a later trial that exceeds `KEYS_MAX`. A script that keeps finding keys gets stand-ins
 for them (`search.py`).
 """
@@ -20,7 +20,7 @@ import xxhash
 from attrs import define, field
 
 from trio_dynomite.coordinator.execute import Executor
-from trio_dynomite.coordinator.loans.messages import WINDOW
+from trio_dynomite.coordinator.locks.messages import WINDOW
 from trio_dynomite.coordinator.requests.internal_commands import Reach
 from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.digests import mixed
@@ -38,15 +38,15 @@ from trio_dynomite.storage.undo import Undo
 if TYPE_CHECKING:
     from trio_dynomite.cluster.replication.batch import Batch
     from trio_dynomite.commands.spec import CommandSpec
-    from trio_dynomite.coordinator.loans.search import StandIns
+    from trio_dynomite.coordinator.locks.search import StandIns
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
     from trio_dynomite.protocol.calls import Copy
 
 KEYS_MAX = 100_000
-"""The most keys that one request may borrow."""
+"""The most keys that one request may lock."""
 KEPT_S = 30.0
 _KEPT_BYTES = 256 << 20
-"""How long the copy of a large value stays after its loan, and how much memory all of these take at most."""
+"""How long the copy of a large value stays after its lock, and how much memory all of these take at most."""
 SAMPLE = range(WINDOW // 2, WINDOW)
 """The number of keys in a sample. More would have to be collected."""
 _GUESS_S = 0.02
@@ -97,14 +97,14 @@ class Watch:
     """Decides when to stop a script that has turned out to be a trial."""
 
     run: Run
-    are_lent: Callable[[Iterable[bytes]], bool]
+    are_locked: Callable[[Iterable[bytes]], bool]
     wants_sample: bool
     stand_ins: StandIns | None
     _keys: int = 0
     _found_s: float = 0.0
     """How long the script had run when it was last seen with a new key."""
     _checked: int = 0
-    """How many keys it had when all of them were known to be lent."""
+    """How many keys it had when all of them were known to be locked."""
 
     def is_futile(self, seconds: float) -> bool:
         """Whether it has too many keys; or lacks some, and has its sample or found none for half its time."""
@@ -115,7 +115,7 @@ class Watch:
         is_finding = seconds < self._found_s + max(self._found_s, _GUESS_S)
         if keys == self._checked or (is_finding and not (self.wants_sample and keys in SAMPLE)):
             return False
-        if not self.are_lent(self.run.keys):
+        if not self.are_locked(self.run.keys):
             return True
         self._checked = keys
         return False
@@ -154,14 +154,14 @@ class Noting(Executor):
 
 
 @define(eq=False, repr=False)
-class Borrowed(StoreKeyspace):
-    """The keyspace of the copies. Only lenders track the uses of keys, so it has these as of each loan."""
+class LockedKeyspace(StoreKeyspace):
+    """The keyspace of the copies. Only participants track uses of keys, so it has these as of each lock."""
 
     uses: dict[bytes, tuple[int | None, int]] = field(factory=dict)
     """For each key, its LFU counter and the wall-clock milliseconds of its last use."""
     on_told: Callable[[], None] = lambda: None
     lapsed: set[bytes] = field(factory=set)
-    """Keys that have expired here. The request that overwrites one reports that, or else its lender."""
+    """Keys that have expired here. The request that overwrites one reports that, or else its participant."""
 
     def expire_if_due(self, key: bytes, at_ms: int) -> bool:
         """As for any keyspace, and noted."""
@@ -188,21 +188,21 @@ class Borrowed(StoreKeyspace):
 
 @define(eq=False)
 class Copies:
-    """The copies in one term of the borrower."""
+    """The copies in one term of the transaction coordinator."""
 
     own: Executor
     """The node's."""
     replica_set: ReplicaSet
-    """That of the journal, which gets the effects."""
+    """That of the commit log, which gets the effects."""
     inherited: set[bytes] = field(factory=set)
     """Keys whose first patch must be sent as the whole value."""
     overdue: set[bytes] = field(factory=set)
-    """Keys in which a request has met something expired. They are borrowed again, so that their lenders
+    """Keys in which a request has met something expired. They are locked again, so that their participants
     report that before any later event."""
     _unsure: set[bytes] = field(factory=set)
-    """Keys whose lenders may lack GC horizons."""
+    """Keys whose participants may lack GC horizons."""
     _executor: Noting = field(init=False)
-    _keyspace: Borrowed = field(init=False)
+    _keyspace: LockedKeyspace = field(init=False)
     _store: MemoryStore = field(init=False)
     _kept: dict[bytes, tuple[float, int]] = field(factory=dict)
     """For large values that were returned, when that was and their bytes; the oldest first."""
@@ -211,7 +211,7 @@ class Copies:
     def __attrs_post_init__(self) -> None:
         own, clock = self.own, self.own.keyspace.clock
         self._store = MemoryStore(own.keyspace.store.slot_of, expiry_index=NoExpiryIndex())
-        keyspace = Borrowed(self._store, clock, origin=clock.next(), rng=own.keyspace.rng)
+        keyspace = LockedKeyspace(self._store, clock, origin=clock.next(), rng=own.keyspace.rng)
         self._keyspace = keyspace
         self._executor = Noting(keyspace, counters=own.counters, log=own.log, on_failed=own.on_failed)
         self._executor.overdue, self._executor.keep_time = self.overdue, own.keep_time
@@ -224,7 +224,7 @@ class Copies:
         return total and mixed(total)
 
     def take(self, key: bytes, copy: Copy) -> bool:
-        """Take what a lender has sent of a key. False: its changes do not fit, and the copy is dropped."""
+        """Take a participant's copy of a key. False: its changes do not fit, and the copy is dropped."""
         store, slot = self._store, self._store.slot_of(key)
         store.on_new = None  # only requests make new keys
         self.overdue.discard(key)
@@ -248,7 +248,7 @@ class Copies:
         return is_right
 
     def _strip_fields(self, slot: int, key: bytes) -> None:
-        """Remove the expired fields of a kept copy, as its lender has. Else it would stay overdue."""
+        """Remove the expired fields of a kept copy, as its participant has. Else it would stay overdue."""
         record, now_ms = self._store.records[slot].get(key, ABSENT), self._keyspace.now_ms
         if isinstance(body := record[COUNTS], Cells) and 0 < body.due_ms <= now_ms:
             strip(self._store, slot, key, record, body.expired(now_ms, FIELDS_A_SLICE))
@@ -260,11 +260,11 @@ class Copies:
         return None if record is None else record_effect(slot, key, record)
 
     def need(self, key: bytes) -> None:
-        """Keep the copy of a key that is being borrowed."""
+        """Keep the copy of a key that is being locked."""
         self._kept_bytes -= self._kept.pop(key, (0.0, 0))[1]
 
     def leave(self, key: bytes, now_s: float) -> bool:
-        """End the use of a copy. Return whether it is kept, so that the next loan need not send it."""
+        """End the use of a copy. Return whether it is kept, so that the next lock need not send it."""
         self.need(key)
         self.inherited.discard(key)
         self.overdue.discard(key)
@@ -300,7 +300,7 @@ class Copies:
         request: tuple[CommandSpec, list[bytes]],
         resp: int,
         draw: Draw | None,
-        are_lent: Callable[[Iterable[bytes]], bool],
+        are_locked: Callable[[Iterable[bytes]], bool],
         on_trial: Callable[[], None],
         *,
         wants_sample: bool = False,
@@ -323,10 +323,10 @@ class Copies:
         keyspace.reach = reach = Reach(set())
         with nullcontext() if draw is None else self._repeating(draw, run):
             run.reply = self._execute(
-                spec, args, resp, Watch(run, are_lent, wants_sample, stand_ins).is_futile, stand_ins
+                spec, args, resp, Watch(run, are_locked, wants_sample, stand_ins).is_futile, stand_ins
             )
         hits, misses, keyspace.hits, keyspace.misses = keyspace.hits, keyspace.misses, 0, 0
-        if not are_lent(run.keys) or (stand_ins and stand_ins.depth is not None):
+        if not are_locked(run.keys) or (stand_ins and stand_ins.depth is not None):
             on_trial()
             undo.roll_back()
             own.scripts.undo_trial()
