@@ -346,14 +346,14 @@ def test_an_engine_keeps_its_identity_and_libraries_after_a_flush(name: str) -> 
             store.metadata.keep_identity(told)
             store.metadata.keep_members(b"members " + told)
             store.metadata.keep_libraries(b"libraries " + told)
-            store.metadata.unsettled = told.upper
-            store.metadata.keep_unsettled()
+            store.metadata.uncommitted = told.upper
+            store.metadata.keep_uncommitted()
             engine.settle(store)
         store.flush(0, 16383, 5 << 32)
         engine.settle(store)
         store = engine.restart(store, is_crash=True)
         assert (store.metadata.identity, store.metadata.libraries) == (b"of a node", b"libraries of a node")
         assert store.metadata.members == (b"members of a node" if store.capabilities.is_scannable else b"")
-        assert store.metadata.unsettled() == (b"OF A NODE" if store.capabilities.is_scannable else b"")
+        assert store.metadata.uncommitted() == (b"OF A NODE" if store.capabilities.is_scannable else b"")
     finally:
         engine.end()

@@ -1,6 +1,6 @@
 """An exhaustive model of a failover: is every transaction whole or absent, in one serial order?
 
-It has the rules of `coordinator/replication/unsettled.py`, `doubts.py` and `terms.py` on one replica set.
+It has the rules of `coordinator/replication/uncommitted.py`, `doubts.py` and `terms.py` on one replica set.
 Every transaction reads and writes the same two keys. Any majority may elect any of its members at any time,
 and any frame or answer may be late or lost. A replaced primary may go on writing. The ring and lost data are
 left out, and the numbers of terms and writes stand for their timestamps.
@@ -19,7 +19,7 @@ from attrs import frozen
 
 SIZE = int(os.environ.get("MODEL_SIZE", "2"))
 GATE, DROP, CATCH_UP, FENCE, WITHDRAW = RULES = (
-    "records of an unsettled write do not leave",
+    "records of an uncommitted write do not leave",
     "a replica drops the frames of a replaced primary",
     "one refusal is enough only from a replica that has copied the new primary",
     "a replica that accepts a late write refuses the current primary",
@@ -44,7 +44,7 @@ class Node(NamedTuple):
     """The term whose frames it accepts."""
     leads: int = 0
     """The term in which it believes that it is ready as primary."""
-    unsettled: int | None = None
+    uncommitted: int | None = None
     seen: tuple[float, int, int] = (0, 0, -1)
     """The last term that has written, its primary, and its last write."""
     copied: int = -1
@@ -95,7 +95,7 @@ class Model:
         while left:
             state = left.popleft()
             following = {*self.steps(state, size)} - {state}
-            if not following and any(node.unsettled is not None for node in state.nodes):
+            if not following and any(node.uncommitted is not None for node in state.nodes):
                 raise AnomalyError(f"a write stays unsettled: {state}")
             left += following - seen
             seen |= following
@@ -104,16 +104,18 @@ class Model:
     def steps(self, state: State, size: int) -> Iterator[State]:
         yield from self.elections(state, size)
         for at, node in enumerate(state.nodes):
-            if node.unsettled is not None:
-                yield from self.settling(state, at, node.unsettled)
+            if node.uncommitted is not None:
+                yield from self.settling(state, at, node.uncommitted)
             elif node.leads and len(state.writes) < size:
                 written = state._replace(writes=(*state.writes, Write(node.leads, node.parts)))
-                yield written.learned(at, whole(len(state.writes))).with_node(at, unsettled=len(state.writes))
+                yield written.learned(at, whole(len(state.writes))).with_node(
+                    at, uncommitted=len(state.writes)
+                )
             if self.may_send(node):
                 yield from self.repairs(state, at)
 
     def may_send(self, node: Node) -> bool:
-        return node.unsettled is None or self.without == GATE
+        return node.uncommitted is None or self.without == GATE
 
     def elections(self, state: State, size: int) -> Iterator[State]:
         """A primary reads a majority. After the last term, its result is only checked."""
@@ -141,11 +143,11 @@ class Model:
         write, own = state.writes[number], state.nodes[author]
         others = [at for at in range(self.racks) if at != author]
         if len(write.holders) >= self.racks // 2:
-            settled = state.with_node(author, unsettled=None).with_write(number, is_acknowledged=True)
+            committed = state.with_node(author, uncommitted=None).with_write(number, is_acknowledged=True)
             if own.leads:
-                yield settled.saw(author, write.term, author, number).with_node(author, copied=number)
+                yield committed.saw(author, write.term, author, number).with_node(author, copied=number)
             else:
-                yield settled.saw(author, state.term + 0.5, author, number)
+                yield committed.saw(author, state.term + 0.5, author, number)
         for at in others:
             if state.nodes[at].follows == write.term:
                 yield state.accepted(at, number).saw(at, write.term, author, number)
@@ -158,26 +160,27 @@ class Model:
         term, refusing = state.writes[number].term, []
         for at in others:
             node = state.nodes[at]
-            if node.unsettled is not None and state.nodes[author].copied <= node.unsettled:
+            if node.uncommitted is not None and state.nodes[author].copied <= node.uncommitted:
                 continue
             if node.seen[0] <= term or node.seen[1] == author:
                 accepted = state.accepted(at, number).saw(at, state.term + 0.5, author, number)
-                if node.unsettled is not None:  # its own write is older than one that the author has settled
+                # Its own write is older than one that the author has committed.
+                if node.uncommitted is not None:
                     accepted = self.withdrawn(accepted, at, [author]).with_node(at, leads=0)
                 yield accepted if self.without == FENCE else accepted.with_node(at, follows=0)
                 continue
-            if node.unsettled is not None:
+            if node.uncommitted is not None:
                 continue
             refusing.append(at)
             if node.copied > number or self.without == CATCH_UP:
                 yield self.withdrawn(state, author, [at])
-        if refusing and all(state.nodes[at].unsettled is None for at in others):
+        if refusing and all(state.nodes[at].uncommitted is None for at in others):
             yield self.withdrawn(state, author, others)
 
     def withdrawn(self, state: State, author: int, sources: list[int]) -> State:
         kept = state.nodes[author].parts if self.without == WITHDRAW else frozenset()
         return state.with_node(
-            author, unsettled=None, parts=kept.union(*[state.nodes[at].parts for at in sources])
+            author, uncommitted=None, parts=kept.union(*[state.nodes[at].parts for at in sources])
         )
 
 

@@ -3,9 +3,9 @@
 It has the rules of `coordinator/locks/`: two transactions append to lists on different replica sets, and a
 single command appends to the first. Every record is a register in which the later timestamp wins. A write is
 either acknowledged by a majority, or its primary is replaced: then each of its records may appear at any
-later time, or never. So the model needs no guard, and holds for any number of racks. The other faults: the
-transaction coordinator is replaced, and goes on calling; a call is delayed for any time. Keys are locked and
-unlocked any number of times. Majorities, leases and the order of timestamps are taken for granted;
+later time, or never. So the model needs no quorum frame, and holds for any number of racks. The other faults:
+the transaction coordinator is replaced, and goes on calling; a call is delayed for any time. Keys are locked
+and unlocked any number of times. Majorities, leases and the order of timestamps are taken for granted;
 `test_term_model.py` checks that a transaction coordinator knows when it may have been replaced.
 
 `MODEL_SIZE=3` searches two lists with faults; the default is two lists without, and one with two.

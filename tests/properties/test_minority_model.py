@@ -24,7 +24,7 @@ HOLD_FRAMES, HOLD_OFFERS, FENCE, RUNS, SOURCES = RULES = (
     "a replica keeps an offer to itself until a majority has it",
     "a replica that accepts an offer refuses the current primary",
     "a later run of the author overrules its writes",
-    "a copy is withdrawn only with the records of replicas that have all settled writes",
+    "a copy is withdrawn only with the records of replicas that have all committed writes",
 )
 
 
@@ -156,8 +156,8 @@ class Model:
         node, write = state.nodes[at], state.writes[number]
         if node.is_waiting:
             if write.acks == MAJORITY - 1:
-                settled = state.with_write(number, is_acknowledged=True).saw(at, number, number)
-                yield settled.with_node(at, held=NONE, follows=NONE)
+                committed = state.with_write(number, is_acknowledged=True).saw(at, number, number)
+                yield committed.with_node(at, held=NONE, follows=NONE)
         else:
             held = NONE if self.without == HOLD_FRAMES else number
             acked = state.with_write(number, acks=min(write.acks + 1, MAJORITY - 1)).saw(at, number, number)

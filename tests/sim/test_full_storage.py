@@ -165,7 +165,7 @@ def test_a_quorum_write_is_refused_early_if_replicas_cannot_write() -> None:
     assert outcomes(cluster, "DC_ONE") == {"OK"}
 
 
-def test_writes_of_unknown_outcome_that_full_replicas_cannot_settle_stop_no_write_at_dc_one() -> None:
+def test_writes_of_unknown_outcome_that_full_replicas_cannot_commit_stop_no_write_at_dc_one() -> None:
     cluster = cluster_with("failing", "a1")
     cluster.delay("b1", "c1", 0.1, is_one_way=True)  # so that the writes begin before its report arrives
     cluster.fill_storage("b1")

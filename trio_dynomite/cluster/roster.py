@@ -103,8 +103,8 @@ class Roster:
         All are while this node may lack data, which any of them may have; or while it has a trouble that
         they must know of to choose primaries, since gossip does not carry it."""
         own = self.own
-        is_settled = own.has_all_data and own.state in (NodeState.NORMAL, NodeState.STANDBY)
-        needs_all = not is_settled or own.rank or own.data.no_quorum
+        is_stable = own.has_all_data and own.state in (NodeState.NORMAL, NodeState.STANDBY)
+        needs_all = not is_stable or own.rank or own.data.no_quorum
         self.neighbours.choose(self.peers.values() if needs_all else sharing)
 
     def _woken(self, peer: Peer) -> None:

@@ -105,14 +105,14 @@ class EffectReceiver(Protocol):
         """The effects of a frame are merged. `relay`: other racks of this datacenter need them, too."""
 
     def accepted(self, peer: Peer, token: int, sent: Effects, *, has_gaps: bool) -> None:
-        """A guarded frame of this primary is merged. `has_gaps`: it or an earlier one is not complete yet."""
+        """A quorum frame of this primary is merged. `has_gaps`: it or an earlier one is not complete yet."""
 
-    def accepted_unguarded(self, effects: Flat) -> None:
+    def accepted_non_quorum(self, effects: Flat) -> None:
         """Another frame of a primary is merged."""
 
 
 class RecordGate(Protocol):
-    """Lets records leave only when their writes are settled (`coordinator/replication/unsettled.py`)."""
+    """Lets records leave only when their writes are committed (`coordinator/replication/uncommitted.py`)."""
 
     def hold_keys(self, keys: Sequence[bytes], send: Callable[[], None], again: Callable[[], None]) -> None:
         """Call `send` when the records just read of these keys may leave, or `again` to read them anew."""
@@ -124,7 +124,7 @@ class RecordGate(Protocol):
         """Send a peer the records that it asks for."""
 
     def dropped(self, peer: Peer, effects: Flat) -> None:
-        """A peer has rejected a guarded frame, and has not merged it."""
+        """A peer has rejected a quorum frame, and has not merged it."""
 
     def spare(self, effects: Flat, acks: int) -> None:
         """A link has ended when only so many replicas had acknowledged these writes at `DC_ONE`."""
@@ -162,5 +162,5 @@ class Upcalls(Protocol):
         """Judges and notes the effects that a replica gets."""
 
     @property
-    def unsettled(self) -> RecordGate:
-        """Lets records leave only when their writes are settled."""
+    def uncommitted(self) -> RecordGate:
+        """Lets records leave only when their writes are committed."""

@@ -21,8 +21,8 @@ itself. These things happen in one place only:
   may have happened.
 * `Forwarder.hold`: a request waits on this node, for a disk, a storage server, a locked key or a long value.
 * `forwarding/serving.py`: requests of other nodes are accepted or refused.
-* `replication/unsettled.py`: records wait until their writes are settled. Whatever sends records to a peer
-  calls `hold_keys` or `hold_page`; a call between nodes sets `reads_records`.
+* `replication/uncommitted.py`: records wait until their writes are committed. Whatever sends records to a
+  peer calls `hold_keys` or `hold_page`; a call between nodes sets `reads_records`.
 * `locks/spanning.py`: a request is sent to the transaction coordinator.
 * `locks/recalls.py`: a command waits for a locked key. Whatever reads or writes a key without
   `Dispatcher.dispatch_to` asks `are_free`.

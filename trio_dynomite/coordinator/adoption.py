@@ -43,7 +43,7 @@ class Adoption:
     table: RoutingTable
     sender: Sender
     failover: Failover
-    unsettled: WriteGate
+    uncommitted: WriteGate
     read_your_writes: ReadYourWrites
     on_adopted: Callable[[set[int]], None]
     """Called with the slots that this node had before."""
@@ -132,7 +132,7 @@ class Adoption:
             roster.report_ring()
             self.cluster.syncs.let_finish(primaries)
         self.failover.replica_sets_changed()
-        self.unsettled.ring_changed()
+        self.uncommitted.ring_changed()
         self.on_adopted(held)
 
     def _let_go(self, peer: Peer) -> None:

@@ -44,8 +44,8 @@ from trio_dynomite.coordinator.replication.quorum import Quorums
 from trio_dynomite.coordinator.replication.receiving import Receiver
 from trio_dynomite.coordinator.replication.sending import Sender
 from trio_dynomite.coordinator.replication.terms import TERMS, Terms
+from trio_dynomite.coordinator.replication.uncommitted import UncommittedWrites
 from trio_dynomite.coordinator.replication.unconfirmed import UnconfirmedWrites
-from trio_dynomite.coordinator.replication.unsettled import Unsettled
 from trio_dynomite.coordinator.replication.verdicts import Verdicts
 from trio_dynomite.coordinator.replication.wait import Acknowledgements
 from trio_dynomite.coordinator.replication.written_keys import WrittenKeys
@@ -62,27 +62,27 @@ def assemble_engine(cluster: Cluster, deadlines: Deadlines, load: Load) -> Coord
     coordinator = roster.coordinator = Coordinator(roster, cluster, table, deadlines, load, cluster.repair)
     coordinator.common = Common(roster.broadcasts, roster.keyspace.clock)
     able = roster.store.capabilities
-    unsettled = _make_unsettled(cluster, table, coordinator.common) if able.has_stamps else None
-    coordinator.unsettled = unsettled or WriteGate(roster)
-    _add_writing(coordinator, unsettled.doubts.terms.overrule if unsettled else lambda replica_set: None)
+    uncommitted = _make_uncommitted(cluster, table, coordinator.common) if able.has_stamps else None
+    coordinator.uncommitted = uncommitted or WriteGate(roster)
+    _add_writing(coordinator, uncommitted.doubts.terms.overrule if uncommitted else lambda replica_set: None)
     _add_requests(coordinator)
     _add_all_keys(coordinator)
     _add_changes(coordinator)
-    _add_peers(coordinator, unsettled.unconfirmed if unsettled else None)
+    _add_peers(coordinator, uncommitted.unconfirmed if uncommitted else None)
     if able.is_scannable and able.has_stamps and able.has_types:
         _add_locks(coordinator)
     return coordinator
 
 
-def _make_unsettled(cluster: Cluster, table: RoutingTable, common: Common) -> Unsettled:
+def _make_uncommitted(cluster: Cluster, table: RoutingTable, common: Common) -> UncommittedWrites:
     """Make what keeps a quorum write whole if its primary fails."""
     roster = cluster.roster
     terms = Terms(roster, cluster.syncs)
     doubts = Doubts(roster, cluster.syncs, cluster.conflicts, table, terms)
-    unsettled = Unsettled(roster, table, doubts, UnconfirmedWrites(roster, doubts))
-    Verdicts(roster, table, terms, doubts, unsettled.is_writing).listen()
+    uncommitted = UncommittedWrites(roster, table, doubts, UnconfirmedWrites(roster, doubts))
+    Verdicts(roster, table, terms, doubts, uncommitted.is_writing).listen()
     common.topics[TERMS] = Topic(terms.written, terms.merge)
-    return unsettled
+    return uncommitted
 
 
 def _add_writing(coordinator: Coordinator, overrule: Callable[[ReplicaSet], None]) -> None:
@@ -90,7 +90,7 @@ def _add_writing(coordinator: Coordinator, overrule: Callable[[ReplicaSet], None
     roster, table = coordinator.roster, coordinator.table
     turn, keyspace = coordinator.turn, coordinator.keyspace
     sender = coordinator.sender = Sender(
-        coordinator.node, turn, table, coordinator.deadlines, coordinator.unsettled
+        coordinator.node, turn, table, coordinator.deadlines, coordinator.uncommitted
     )
     executor = coordinator.executor = Executor(
         keyspace, sender.mark_dirty, coordinator.counters, coordinator.log
@@ -127,7 +127,7 @@ def _add_requests(coordinator: Coordinator) -> None:
         deadlines,
         load,
         executor,
-        coordinator.unsettled,
+        coordinator.uncommitted,
         eviction,
         coordinator.disk,
         long_replies,
@@ -147,7 +147,9 @@ def _add_requests(coordinator: Coordinator) -> None:
         written.read_elsewhere,
         coordinator.cluster.initial_sync,
     )
-    comparing = Comparing(coordinator.replica, coordinator.cluster.horizons, *waiting, coordinator.unsettled)
+    comparing = Comparing(
+        coordinator.replica, coordinator.cluster.horizons, *waiting, coordinator.uncommitted
+    )
     coordinator.quorums = router.quorums = Quorums(
         comparing, executor, forwarder, long_replies, coordinator.messages
     )
@@ -193,7 +195,7 @@ def _add_changes(coordinator: Coordinator) -> None:
         coordinator.cluster.syncs,
         coordinator.cluster.state_changed,
         table,
-        coordinator.unsettled,
+        coordinator.uncommitted,
         coordinator.retry_waiting,
         on_serving,
     )
@@ -203,12 +205,12 @@ def _add_changes(coordinator: Coordinator) -> None:
         table,
         coordinator.sender,
         coordinator.failover,
-        coordinator.unsettled,
+        coordinator.uncommitted,
         coordinator.read_your_writes,
         on_adopted,
     )
     coordinator.moves = Moves(
-        roster, coordinator.cluster, table, coordinator.repair.handoff, coordinator.unsettled
+        roster, coordinator.cluster, table, coordinator.repair.handoff, coordinator.uncommitted
     )
     members = coordinator.cluster.members.table
     members.adopt, members.on_map = coordinator.adoption.adopt, coordinator.moves.follow
@@ -216,7 +218,7 @@ def _add_changes(coordinator: Coordinator) -> None:
 
 def _add_peers(coordinator: Coordinator, unconfirmed: UnconfirmedWrites | None) -> None:
     """Add what answers the frames of other nodes."""
-    turn, unsettled = coordinator.turn, coordinator.unsettled
+    turn, uncommitted = coordinator.turn, coordinator.uncommitted
     coordinator.serving = Serving(
         coordinator.router,
         coordinator.roster,
@@ -226,7 +228,7 @@ def _add_peers(coordinator: Coordinator, unconfirmed: UnconfirmedWrites | None) 
         coordinator.update_time,
     )
     coordinator.calls = PeerCalls(
-        coordinator.keyspace, coordinator.broadcasts, coordinator.walker, unsettled, coordinator.update_time
+        coordinator.keyspace, coordinator.broadcasts, coordinator.walker, uncommitted, coordinator.update_time
     )
     coordinator.receiver = Receiver(
         coordinator.own,
@@ -241,7 +243,7 @@ def _add_peers(coordinator: Coordinator, unconfirmed: UnconfirmedWrites | None) 
         turn,
         coordinator.failover,
         coordinator.common,
-        unsettled,
+        uncommitted,
         coordinator.blocking,
         coordinator.acknowledgements,
     )

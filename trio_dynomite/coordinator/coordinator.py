@@ -87,7 +87,7 @@ class Coordinator:
     link_events: LinkEvents = field(init=False)
     calls: PeerCalls = field(init=False)
     receiver: Receiver = field(init=False)
-    unsettled: WriteGate = field(init=False)
+    uncommitted: WriteGate = field(init=False)
     sender: Sender = field(init=False)
     executor: Executor = field(init=False)
     forwarder: Forwarder = field(init=False)
@@ -154,7 +154,7 @@ class Coordinator:
         """End the turn: write to storage and send what was collected."""
         if self.store.written is not None:
             self.written_keys.end_turn()
-        self.unsettled.end_turn()
+        self.uncommitted.end_turn()
         self.store.commit()
         self.sender.end_turn()
         if self.messages.waiting:
@@ -188,7 +188,7 @@ class Coordinator:
         self.roster.set_handicap(
             handicap, is_copying=self.own.data.is_lagging or self.failover.lets_others_write()
         )
-        self.unsettled.tick()
+        self.uncommitted.tick()
         self.repair.tick()
         self.moves.tick()
         if self.router.locks is not None:
@@ -216,7 +216,7 @@ class Coordinator:
             or self.memory.is_busy
             or self.own.data.has_unlearned
             or self.own.is_copying
-            or self.unsettled.is_busy
+            or self.uncommitted.is_busy
             or self.eviction.is_due
             or self.repair.is_under_way
             or self.moves.is_busy

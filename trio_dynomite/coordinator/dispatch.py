@@ -59,7 +59,7 @@ class Dispatcher:
     deadlines: Deadlines
     load: Load
     executor: Executor
-    unsettled: WriteGate
+    uncommitted: WriteGate
     eviction: Eviction
     disk: FullDisk
     long_replies: LongReplies
@@ -121,7 +121,7 @@ class Dispatcher:
                 first = need and len(batch.effects)
                 reply = self.executor.execute(spec, args, caller.resp, replica_set, batch)
                 if need:
-                    self.unsettled.guard(batch, first)
+                    self.uncommitted.mark_quorum(batch, first)
                 if self.store.written:
                     self.written_keys.notice()
                 if need == 0 or not reply:

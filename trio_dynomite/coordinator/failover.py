@@ -54,7 +54,7 @@ class Failover:
     state_changed: Callable[[], None]
     """Tells the peers of this node's new state."""
     table: RoutingTable
-    unsettled: WriteGate
+    uncommitted: WriteGate
     retry_waiting: Callable[[], None]
     """Tries again whatever waits for a primary or a quorum."""
     on_serving: Callable[[], None]
@@ -95,7 +95,7 @@ class Failover:
 
     def set_state(self, state: NodeState) -> None:
         """Change this node's state, and notify the peers first."""
-        self.unsettled.open()
+        self.uncommitted.open()
         if state is not self.own.state:
             self.own.state, self.own.state_ms = state, self.roster.turn.now_ms
             self.roster.log("node.state", state=state.name)
@@ -119,7 +119,7 @@ class Failover:
         formers, self.own.primaries = self.own.primaries, primaries
         for replica_set, primary in zip(self.table.replica_sets, primaries, strict=True):
             replica_set.succession.note_primary(primary, self.own.view_number)
-        self.unsettled.primaries_changed()
+        self.uncommitted.primaries_changed()
         if is_new_view:
             pairs = enumerate(zip(formers, primaries, strict=False))
             unchanged = [number for number, (old, new) in pairs if old == new == self.node.name]
@@ -128,7 +128,7 @@ class Failover:
             self.synced()
             self.roster.report_state()
         for replica_set, former in zip(self.table.replica_sets, formers, strict=False):
-            if replica_set.is_primary and replica_set.is_guarded and former in self.roster.peers:
+            if replica_set.is_primary and replica_set.has_quorum_frames and former in self.roster.peers:
                 self.syncs.let_settle(self.roster.peers[former], replica_set.spans)
 
     def _ends_agreements(self, primaries: list[str]) -> bool:

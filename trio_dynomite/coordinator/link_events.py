@@ -25,14 +25,14 @@ class LinkEvents:
     turn: Turn
     failover: Failover
     common: Common
-    unsettled: WriteGate
+    uncommitted: WriteGate
     blocking: Blocking
     acknowledgements: Acknowledgements
 
     def peer_back(self, peer: Peer) -> None:
         """A link has opened: exchange what all nodes share, and call who was passed over."""
         self.common.peer_opened(peer)
-        self.turn.soon(self.unsettled.tick)
+        self.turn.soon(self.uncommitted.tick)
         self.failover.replica_sets_changed(peer)
         self.blocking.peer_back(peer)
 

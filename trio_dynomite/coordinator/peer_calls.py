@@ -28,7 +28,7 @@ class PeerCalls:
     keyspace: StoreKeyspace
     broadcasts: Broadcasts
     walker: Walker
-    unsettled: WriteGate
+    uncommitted: WriteGate
     update_time: Callable[[], None]
     locked_among: Callable[[Peer, Sequence[bytes | list[bytes]]], list[int]] = lambda peer, questions: []
     """As in `Recalls`."""
@@ -40,7 +40,7 @@ class PeerCalls:
             answer = Answer(acceptor, entry.number)
             match read_call(entry):
                 case NodeCall() as call if call.reads_records:
-                    self._hear_settled(answer, call)
+                    self._hear_committed(answer, call)
                 case NodeCall() as call:
                     self._hear(answer, call)
                 case Survey() as survey:
@@ -61,8 +61,8 @@ class PeerCalls:
         is_now = False
         call.made(before)
 
-    def _hear_settled(self, call: Answer, message: NodeCall) -> None:
+    def _hear_committed(self, call: Answer, message: NodeCall) -> None:
         """Like `_hear`, for a call that writes nothing, and whose answer has records."""
         self.broadcasts.hear(
-            call.acceptor, message, partial(self.unsettled.hold_answer, call.acceptor.peer, call.done)
+            call.acceptor, message, partial(self.uncommitted.hold_answer, call.acceptor.peer, call.done)
         )

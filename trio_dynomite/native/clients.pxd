@@ -25,14 +25,14 @@ cdef class ReplicaSet:
     cdef int[LEVELS] asks
     cdef int[LEVELS] acks
     cdef object owner
-    cdef object unsettled
+    cdef object uncommitted
     cdef Effects effects  # those of the batch for the next write; None if unknown
     cdef bint is_dirty  # there are unsent writes
     cdef list bundles  # those that wait for the acknowledgements of that batch
-    cdef list guarded  # that batch's; None if unknown
+    cdef list quorum_writes  # that batch's; None if unknown
     cdef bint is_ready(self) noexcept
     cdef Py_ssize_t batch_size(self) except -1
-    cdef int guard(self, Py_ssize_t first) except -1
+    cdef int mark_quorum(self, Py_ssize_t first) except -1
 
 cdef enum Wait:  # the reasons for which a part waits; a number above 0 is that of the missing acknowledgements
     AWAY = -1  # another node executes the requests

@@ -9,7 +9,7 @@ from trio_dynomite.coordinator.routing import replica_sets
 from trio_dynomite.native.packed import PackedList
 
 class ReplicaSet:
-    def __init__(self, owner: replica_sets.ReplicaSet, unsettled: WriteGate) -> None: ...
+    def __init__(self, owner: replica_sets.ReplicaSet, uncommitted: WriteGate) -> None: ...
     def set(
         self,
         is_alone: bool,

@@ -30,8 +30,8 @@ cdef class ReplicaSet:
     """The fields of a `coordinator.routing.replica_sets.ReplicaSet` that the core needs. The replica set keeps them up
     to date."""
 
-    def __init__(self, owner, unsettled=None) -> None:
-        self.owner, self.unsettled, self.bundles = owner, unsettled, []
+    def __init__(self, owner, uncommitted=None) -> None:
+        self.owner, self.uncommitted, self.bundles = owner, uncommitted, []
         self.set(False, False, False, False, [-1] * LEVELS, [-1] * LEVELS)
 
     def set(self, bint is_alone, bint is_away, bint takes_all, bint has_reader, list asks, list acks) -> None:
@@ -48,7 +48,7 @@ cdef class ReplicaSet:
 
     def sent(self) -> None:
         """Take note that the batch was sent, so that the next write goes into a new one."""
-        self.effects, self.guarded, self.is_dirty = None, None, False
+        self.effects, self.quorum_writes, self.is_dirty = None, None, False
         self.bundles.clear()
 
     cdef bint is_ready(self) noexcept:
@@ -59,17 +59,17 @@ cdef class ReplicaSet:
         """Return the number of values in the batch's effects."""
         return len(self.owner.batch.effects) if self.effects is None else self.effects.count
 
-    cdef int guard(self, Py_ssize_t first) except -1:
-        """As `Unsettled.guard`."""
+    cdef int mark_quorum(self, Py_ssize_t first) except -1:
+        """As `UncommittedWrites.mark_quorum`."""
         if self.effects is None or self.effects.count == first:
             return 0
-        self.unsettled.has_changed = True
-        if self.guarded is None:
-            self.guarded = self.owner.batch.guarded
-        if self.guarded and <Py_ssize_t>self.guarded[-1] == first:
-            self.guarded[-1] = self.effects.count
+        self.uncommitted.has_changed = True
+        if self.quorum_writes is None:
+            self.quorum_writes = self.owner.batch.quorum_writes
+        if self.quorum_writes and <Py_ssize_t>self.quorum_writes[-1] == first:
+            self.quorum_writes[-1] = self.effects.count
         else:
-            self.guarded += (first, self.effects.count)
+            self.quorum_writes += (first, self.effects.count)
         return 0
 
 

@@ -499,7 +499,7 @@ cdef class Core:
             self._reply_to(replica_set, request, client.resp)
         _add_reply(client.division, part, self.reply.data, self.reply.size)
         if replica_set.batch_size():
-            replica_set.guard(first)
+            replica_set.mark_quorum(first)
         else:
             _add_keys(bundle.keys, request)
         return self.runner.wake()
@@ -811,7 +811,7 @@ cdef class Core:
                 replies.count += 1
                 if writes:
                     if need:
-                        replica_set.guard(first)
+                        replica_set.mark_quorum(first)
                     self.runner.wake()
                 elif self.read_chance:
                     self._sample(&request)

@@ -121,7 +121,7 @@ class NodeCall(Call):
     has_rest: ClassVar[bool] = False
     """The last field is a list, whose items follow the other fields."""
     reads_records: ClassVar[bool] = False
-    """The answer has records, so it waits until their writes are settled."""
+    """The answer has records, so it waits until their writes are committed."""
 
     def entry(self, number: int) -> RunEntry:
         """Pack the call."""
@@ -506,7 +506,7 @@ class AskProgress(NodeCall):
 
 
 # Doubts (`coordinator/replication/doubts.py`).
-# These calls need `Ability.GUARDS`. A node that cannot tell yet answers None.
+# These calls need `Ability.QUORUM_FRAMES`. A node that cannot tell yet answers None.
 
 
 class Verdict(Fields):
@@ -515,7 +515,7 @@ class Verdict(Fields):
     overruled_by: tuple[int, ...]
     """The ids of the primaries that have written since."""
     has_copied: bool
-    """The node has copied that primary's records, so it has every write that was settled before."""
+    """The node has copied that primary's records, so it has every write that was committed before."""
     has_data: bool
     """The node has lost nothing that it has acknowledged."""
     is_in_doubt: bool
@@ -542,15 +542,15 @@ class AskVerdict(NodeCall):
 
 
 class Confirm(NodeCall):
-    """Asks a primary whether its guarded frames after the clock `since` are settled. True: they are."""
+    """Asks a primary whether its quorum frames after the clock `since` are committed. True: they are."""
 
     name = b"confirm"
     spans: tuple[tuple[int, int], ...]
     since: int
 
 
-class Settle(NodeCall):
-    """Tells a former primary to answer when its last writes are settled or in doubt."""
+class AwaitCommits(NodeCall):
+    """Tells a former primary to answer when its last writes are committed or in doubt."""
 
     name = b"settle"
     spans: tuple[tuple[int, int], ...]
@@ -571,8 +571,8 @@ class KeepWrites(NodeCall):
     name = b"keep"
     spans: tuple[tuple[int, int], ...]
     since: int
-    settled: int
-    """The caller has all writes there that were settled before this clock."""
+    committed: int
+    """The caller has all writes there that were committed before this clock."""
     records: list[Any]
     effects: list[Any]
     """The writes to large collections, which are not among the records."""

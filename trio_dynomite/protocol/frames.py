@@ -42,9 +42,9 @@ MISTAKES = (
 They end the connection and have no other effect."""
 NOT_AGREED = 0xFFFF_FFFF
 """A token that matches no view: the peer merges the effects, and its acknowledgement does not count."""
-GUARDED, JOINT = 1 << 31, 1 << 30
-"""Flags in any other token. A guarded frame that is rejected is not merged. A joint one is guarded, and has
-a command on several keys."""
+QUORUM_FRAME, JOINT = 1 << 31, 1 << 30
+"""Flags in any other token. A quorum frame that is rejected is not merged. A joint one is a quorum frame, and
+has a command on several keys."""
 UNREAD = -1
 """In place of the kind of a frame that is decoded in steps. Its one field is these `FrameSteps`."""
 _LONG_BYTES = 1 << 17
@@ -59,7 +59,7 @@ class Ability(enum.IntEnum):
     numbers: operations on an `IntFlag` run in Python."""
 
     SHARDS = 4  # the node listens at its `shard_port`; no frame depends on it
-    GUARDS = 8192  # guarded frames, and the calls that end a doubt; all nodes of a cluster or none
+    QUORUM_FRAMES = 8192  # quorum frames, and the calls that end a doubt; all nodes of a cluster or none
     PARTS = 1 << 19  # the node compares a huge slot part by part
     # Groups with any commands on keys of one replica set, and groups of reads at any level.
     ANY_GROUPS = 1 << 20
@@ -156,8 +156,8 @@ def effects_head(kind: int, token: int, size: int) -> bytes:
 
     The token is the number of the receiver's view of the primaries, as the receiver sent it at the last sync.
     It is 0 for effects that need no primary. A receiver whose view has another primary since then still
-    merges the effects, unless they are guarded. Its ACK rejects the frame, so that it does not count towards
-    a consistency level."""
+    merges the effects, except those of a quorum frame. Its ACK rejects the frame, so that it does not count
+    towards a consistency level."""
     return b"%b%c%b" % (_head(size + 1 + _TOKEN), kind, token.to_bytes(_TOKEN, "big"))
 
 

@@ -277,13 +277,13 @@ class Goodbye(Message):
 
 
 class Guard(Message):
-    """Precedes a guarded frame with four racks or more (`replication/unconfirmed.py`)."""
+    """Precedes a quorum frame with four racks or more (`replication/unconfirmed.py`)."""
 
     kind = Kind.GUARD
     began: int
     """The clock at which the sender began to write in this run."""
     stretches: list[int]
-    """As in `Batch.guarded`."""
+    """As in `Batch.quorum_writes`."""
 
 
 class Effects(Fields):
@@ -305,7 +305,7 @@ class Ack(Message):
     frames: int
     """The number of frames merged since the connection began."""
     rejected: list[int]
-    """Frames that do not count towards a consistency level. They were merged, unless they are guarded."""
+    """Frames that do not count towards a consistency level. All but quorum frames were merged."""
 
 
 class Lack(Fields):

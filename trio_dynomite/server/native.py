@@ -358,7 +358,7 @@ def _set_ring(core: Core, table: RoutingTable, sender: Sender) -> None:
     natives = []
     for replica_set in table.replica_sets:
         if replica_set.native is None:
-            replica_set.native = ReplicaSet(replica_set, sender.unsettled)
+            replica_set.native = ReplicaSet(replica_set, sender.uncommitted)
             written, replica_set.batch.effects = replica_set.batch.effects, Effects()
             replica_set.batch.effects.extend(written)
             replica_set.note()

@@ -5,7 +5,7 @@ each commit that writes something, and `confirm` is called when all commits up t
 replies to clients and peers leave when its commits, and all before, are safe. So no client sees anything that
 may still be lost, not even a reader. Turns go on meanwhile, and many commits become safe together.
 
-This node's own calls and effects do not wait, except for guarded frames (`cluster/links/outbox.py`).
+This node's own calls and effects do not wait, except for quorum frames (`cluster/links/outbox.py`).
 Others that must use `AfterCommit`.
 """
 

@@ -13,7 +13,7 @@ class Item(Enum):
     IDENTITY = "identity"
     MEMBERS = "members"
     LIBRARIES = "libraries"
-    UNSETTLED = "unsettled"
+    UNCOMMITTED = "unsettled"
 
 
 @define(eq=False)
@@ -26,8 +26,8 @@ class Metadata:
     """The members of the owner's cluster (`membership/stored.py`)."""
     libraries: bytes = b""
     """The libraries of functions (`server/lua.py`)."""
-    unsettled: Callable[[], bytes] = bytes
-    """Returns the keys of unsettled writes (`replication/unsettled.py`): at first those that were stored."""
+    uncommitted: Callable[[], bytes] = bytes
+    """Returns the keys of uncommitted writes (`replication/uncommitted.py`): at first the stored ones."""
     write: Callable[[Item], None] = lambda item: None
     """Has the engine write a changed item with the records of this turn. A snapshot reads the fields."""
     on_members: Callable[[bytes], None] = lambda members: None
@@ -36,12 +36,12 @@ class Metadata:
     def load(self, stored: Mapping[Item, bytes]) -> None:
         """Take what an engine has found when it opened."""
         self.identity, self.members = stored[Item.IDENTITY], stored[Item.MEMBERS]
-        self.libraries, self.unsettled = stored[Item.LIBRARIES], partial(bytes, stored[Item.UNSETTLED])
+        self.libraries, self.uncommitted = stored[Item.LIBRARIES], partial(bytes, stored[Item.UNCOMMITTED])
 
     def encoded(self, item: Item) -> bytes:
         """Return the present value of an item."""
-        if item is Item.UNSETTLED:
-            return self.unsettled()
+        if item is Item.UNCOMMITTED:
+            return self.uncommitted()
         return {Item.IDENTITY: self.identity, Item.MEMBERS: self.members, Item.LIBRARIES: self.libraries}[
             item
         ]
@@ -67,6 +67,6 @@ class Metadata:
         self.libraries = libraries
         self.write(Item.LIBRARIES)
 
-    def keep_unsettled(self) -> None:
-        """Store what `unsettled` returns."""
-        self.write(Item.UNSETTLED)
+    def keep_uncommitted(self) -> None:
+        """Store what `uncommitted` returns."""
+        self.write(Item.UNCOMMITTED)

@@ -1,4 +1,4 @@
-"""Rewinds: the inverses of a primary's unsettled operations on large lists and streams.
+"""Rewinds: the inverses of a primary's uncommitted operations on large lists and streams.
 
 If another primary goes on without these operations, its patches build on an earlier version. The former
 primary goes back to that version, and so needs only the patches instead of the whole value.

@@ -13,7 +13,7 @@ Both maps may get more entries; who does not know one skips it.
 A snapshot holds the store as it was at one moment, near its end. After the last slot come the keys that were
 written meanwhile, and each replaces its earlier record; `ABSENT` removes it. A flush timestamp that has risen
 meanwhile is called `flushed`, since it must delete earlier records, too. What describes the records, such as
-the unsettled writes and the known primaries, must be of the same moment.
+the uncommitted writes and the known primaries, must be of the same moment.
 """
 
 from collections.abc import Callable, Iterator, Mapping
@@ -56,7 +56,7 @@ NUMBERS: Mapping[str, Callable[[Store], list[int]]] = MappingProxyType(
 
 def facts_of(store: Store) -> dict[str, bytes]:
     """Return what the first frame says of the store."""
-    return {item.value: store.metadata.encoded(item) for item in Item if item is not Item.UNSETTLED}
+    return {item.value: store.metadata.encoded(item) for item in Item if item is not Item.UNCOMMITTED}
 
 
 def pieces(store: Store, facts: dict[str, Any]) -> Iterator[bytes]:
@@ -138,7 +138,10 @@ class _Writer:
             yield piece
         piece = b"".join([self._take(key, copies) for key in unsaved.union(large, store.written or ())])
         flush_stamps, horizons = list(store.flush_stamps), list(store.horizons)
-        store.watched.unsaved, self.facts = None, {**facts_of(store), "unsettled": store.metadata.unsettled()}
+        store.watched.unsaved, self.facts = (
+            None,
+            {**facts_of(store), "unsettled": store.metadata.uncommitted()},
+        )
         yield piece
         while copies:
             key, steps = copies.popitem()

@@ -104,7 +104,7 @@ class SimDisk:
     space: Space = field(factory=Space)
     """Only a RocksDB (`SlowDisk`) can fill it."""
     _store: Store | None = None
-    _unsettled: bytes = b""
+    _uncommitted: bytes = b""
     """As they were last stored. The store itself would ask the former run, which knows more."""
     _backup: bytes | None = None
     """What the next run starts from."""
@@ -119,12 +119,12 @@ class SimDisk:
             self._store = store = make(partitioner)
             store.metadata.write = partial(self._write, store.metadata.write)
         else:
-            store.metadata.unsettled = partial(bytes, self._unsettled)
+            store.metadata.uncommitted = partial(bytes, self._uncommitted)
         store.start = Start()
         if self._backup is not None:
             snapshot.load(io.BytesIO(self._backup).read, store, "")
             self._backup = None
-        self._keep_unsettled()
+        self._keep_uncommitted()
         store.written = store.on_new = store.usage = None
         store.watched = Watched()
         stamps = [newest(record) for records in store.records for record in records.values()]
@@ -134,12 +134,12 @@ class SimDisk:
 
     def _write(self, write: Callable[[Item], None], item: Item) -> None:
         write(item)
-        if item is Item.UNSETTLED:
-            self._keep_unsettled()
+        if item is Item.UNCOMMITTED:
+            self._keep_uncommitted()
 
-    def _keep_unsettled(self) -> None:
+    def _keep_uncommitted(self) -> None:
         assert self._store is not None
-        self._unsettled = self._store.metadata.unsettled()
+        self._uncommitted = self._store.metadata.uncommitted()
 
     def back_up(self, *, is_last: bool = False) -> bytes:
         """Return a snapshot of the records. With `is_last`, nothing in it shows that later writes exist."""

@@ -18,7 +18,7 @@ from trio_dynomite.coordinator.blocking.blocking import Blocked
 from trio_dynomite.coordinator.replication.comparison import Comparison
 from trio_dynomite.coordinator.replication.quorum import VerifiedWrite
 from trio_dynomite.coordinator.replication.sending import Sender
-from trio_dynomite.coordinator.replication.unsettled import Unsettled
+from trio_dynomite.coordinator.replication.uncommitted import UncommittedWrites
 from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 from trio_dynomite.data import effect, elements, record
 from trio_dynomite.data.cells import Cells, PythonCells
@@ -81,7 +81,7 @@ def lead_without_agreement(patch: pytest.MonkeyPatch) -> None:
 
     patch.setattr(ReplicaSet, "check_ready", check_ready)
     patch.setattr(Sender, "_token_for", lambda self, replica_set, peer, batch: 0)
-    patch.setattr(Unsettled, "takes", lambda self, replica_set, batch, spread: False)
+    patch.setattr(UncommittedWrites, "takes", lambda self, replica_set, batch, spread: False)
 
 
 def deliver_no_hints(patch: pytest.MonkeyPatch) -> None:

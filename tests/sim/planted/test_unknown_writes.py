@@ -8,8 +8,8 @@ import pytest
 from tests.sim.planted.planting import find
 from trio_dynomite.coordinator.replication.doubts import Doubts
 from trio_dynomite.coordinator.replication.terms import Terms
+from trio_dynomite.coordinator.replication.uncommitted import UncommittedWrites
 from trio_dynomite.coordinator.replication.unconfirmed import UnconfirmedWrites
-from trio_dynomite.coordinator.replication.unsettled import Unsettled
 from trio_dynomite.data.record import STAMP, tombstone
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.undo import Undo
@@ -20,7 +20,7 @@ Plant = Callable[[pytest.MonkeyPatch], None]
 
 def guard_nothing(patch: pytest.MonkeyPatch) -> None:
     """The writes of a former primary come back key by key."""
-    patch.setattr(Unsettled, "takes", lambda self, replica_set, batch, spread: False)
+    patch.setattr(UncommittedWrites, "takes", lambda self, replica_set, batch, spread: False)
 
 
 def keep_overruled_writes(patch: pytest.MonkeyPatch) -> None:
@@ -28,13 +28,13 @@ def keep_overruled_writes(patch: pytest.MonkeyPatch) -> None:
 
 
 def hold_no_records(patch: pytest.MonkeyPatch) -> None:
-    """Syncs and repairs send the records of unsettled writes."""
-    patch.setattr(Unsettled, "hold_keys", lambda self, keys, send, again: send())
-    patch.setattr(Unsettled, "hold_page", lambda self, peer, page, send, again: send())
+    """Syncs and repairs send the records of uncommitted writes."""
+    patch.setattr(UncommittedWrites, "hold_keys", lambda self, keys, send, again: send())
+    patch.setattr(UncommittedWrites, "hold_page", lambda self, peer, page, send, again: send())
 
 
 def store_no_doubts(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(Unsettled, "open", lambda self: None)
+    patch.setattr(UncommittedWrites, "open", lambda self: None)
 
 
 def know_no_terms(patch: pytest.MonkeyPatch) -> None:

@@ -1,4 +1,4 @@
-"""The rules of `Doubts` and `Unsettled` at moments and in states that only a hook can bring about."""
+"""The rules of `Doubts` and `UncommittedWrites` in states that only a hook can bring about."""
 
 from functools import partial
 from typing import Any
@@ -51,7 +51,7 @@ def test_unacknowledged_batch_is_stored_only_once(monkeypatch: pytest.MonkeyPatc
     cluster.simulation.isolate([first])
     cluster.send(first, TRANSFER)
     monkeypatch.setattr(
-        type(node.coordinator.store.metadata), "keep_unsettled", lambda metadata: stored.append(1)
+        type(node.coordinator.store.metadata), "keep_uncommitted", lambda metadata: stored.append(1)
     )
 
     cluster.send(first, "SET {t}a 1", ONE)
@@ -65,7 +65,7 @@ def test_vote_on_an_unknown_write_is_ignored_if_its_replica_has_restarted_since(
     cluster = started()
     simulation, (first, second, third) = cluster.simulation, cluster.names
     cluster.lose(first, TRANSFER)
-    judged, doubts = [], simulation.nodes[first].coordinator.unsettled.doubts
+    judged, doubts = [], simulation.nodes[first].coordinator.uncommitted.doubts
     monkeypatch.setattr(Doubts, "_settle_or_judge", lambda _, doubt, verdicts: judged.append([*verdicts]))
     cluster.heal()
     simulation.network.distances[third, first] = 0.2
@@ -117,14 +117,17 @@ def test_unknown_write_is_rolled_back_if_too_few_replicas_can_store_it(overrulin
     simulation.run_for(1.0)
     rival, clock = coordinators[0].node.id, simulation.nodes[first].wall_ms() - 1 << COUNTER_BITS
     for coordinator in coordinators[:overruling]:  # they have accepted a frame of another primary
-        coordinator.unsettled.doubts.terms._raise(
-            coordinator.unsettled.doubts.terms._written, coordinator.table.of_key(b"{t}").spans, rival, clock
+        coordinator.uncommitted.doubts.terms._raise(
+            coordinator.uncommitted.doubts.terms._written,
+            coordinator.table.of_key(b"{t}").spans,
+            rival,
+            clock,
         )
 
     replies = cluster.send(first, "MSET {t}a 90 {t}b 110")
     for name, coordinator in zip(others, coordinators, strict=True):
         simulation.nodes[name].turn(
-            partial(coordinator.unsettled.doubts.fence, [coordinator.table.of_key(b"{t}")])
+            partial(coordinator.uncommitted.doubts.fence, [coordinator.table.of_key(b"{t}")])
         )
     simulation.run_for(6.0)
 
@@ -145,8 +148,8 @@ def test_unknown_writes_of_two_primaries_are_resolved_although_two_replicas_are_
     simulation.run_for(1.0)
     clock = simulation.nodes[doubting[0]].wall_ms() << COUNTER_BITS
     for coordinator in coordinators[1:3]:
-        coordinator.unsettled.doubts.terms._raise(
-            coordinator.unsettled.doubts.terms._written,
+        coordinator.uncommitted.doubts.terms._raise(
+            coordinator.uncommitted.doubts.terms._written,
             coordinator.table.of_key(b"{t}").spans,
             coordinators[1].node.id,
             clock - 2,
@@ -154,10 +157,10 @@ def test_unknown_writes_of_two_primaries_are_resolved_although_two_replicas_are_
 
     for name, coordinator, since in zip(doubting, coordinators, (clock - 5, clock - 3), strict=False):
         doubt = Doubt.on(coordinator.table.of_key(b"{t}"), [b"{t}a"], since, since + 1)
-        simulation.nodes[name].turn(partial(coordinator.unsettled.doubts.add, doubt))
+        simulation.nodes[name].turn(partial(coordinator.uncommitted.doubts.add, doubt))
     simulation.run_for(6.0)
 
-    assert [len(coordinator.unsettled.doubts.open) for coordinator in coordinators] == [0] * 5
+    assert [len(coordinator.uncommitted.doubts.open) for coordinator in coordinators] == [0] * 5
     cluster.write(doubting[0], "SET {t}c 105")
     assert cluster.held() == [b"100", b"100", b"105"]
 
@@ -172,7 +175,7 @@ def test_a_dropped_write_does_not_wait_for_full_replicas(racks: int) -> None:
     simulation.run_for(1.0)
 
     replies, node = cluster.send(first, "SET {t}a 95"), simulation.nodes[second]
-    node.turn(partial(node.coordinator.unsettled.doubts.fence, [node.coordinator.table.of_key(b"{t}")]))
+    node.turn(partial(node.coordinator.uncommitted.doubts.fence, [node.coordinator.table.of_key(b"{t}")]))
     simulation.run_for(0.5)
 
     assert [reply[:8] for reply in replies] == [b"-UNKNOWN"]
@@ -239,10 +242,10 @@ def test_the_first_write_of_a_run_is_not_taken_for_one_of_an_earlier_run() -> No
     assert cluster.ask(first, "INCR {t}a").startswith(b"-UNKNOWN")
 
     author, replica = (simulation.nodes[name].coordinator for name in cluster.names[:2])
-    (doubt,) = author.unsettled.doubts.open
+    (doubt,) = author.uncommitted.doubts.open
     # Otherwise, all replicas that accept its offer would doubt it, and wait for each other.
-    assert not replica.unsettled.doubts.terms.has_restarted(doubt.spans, author.node.id, doubt.since)
-    assert author.unsettled.doubts.terms.has_own_writes(doubt.since)
+    assert not replica.uncommitted.doubts.terms.has_restarted(doubt.spans, author.node.id, doubt.since)
+    assert author.uncommitted.doubts.terms.has_own_writes(doubt.since)
 
 
 def test_write_that_only_a_minority_has_accepted_late_is_rolled_back(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -258,7 +261,7 @@ def test_write_that_only_a_minority_has_accepted_late_is_rolled_back(monkeypatch
     monkeypatch.setattr(Doubts, "_send", offer_only_to_third)
     simulation.network.heal()
     for _ in range(5000):
-        if not simulation.nodes[third].coordinator.unsettled.doubts.open:
+        if not simulation.nodes[third].coordinator.uncommitted.doubts.open:
             simulation.run_for(0.001)
     simulation.isolate([first, third])
     simulation.crash(first)

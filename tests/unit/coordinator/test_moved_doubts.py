@@ -59,7 +59,7 @@ def started() -> Cluster:
 def balances(cluster: Cluster) -> list[int]:
     """What all nodes read, once no write is in doubt."""
     nodes = [node for node in cluster.simulation.nodes.values() if node.is_up]
-    assert not [node.name for node in nodes if node.coordinator.unsettled.doubts.open]
+    assert not [node.name for node in nodes if node.coordinator.uncommitted.doubts.open]
     (values,) = {tuple(parsed(cluster.ask(node.name, f"MGET {A} {B} {C}"))) for node in nodes}
     return list(map(int, values))
 
@@ -128,9 +128,9 @@ def test_a_transaction_is_not_kept_in_one_part_of_a_divided_replica_set() -> Non
         verdicts = Verdicts(
             coordinator.roster,
             coordinator.table,
-            coordinator.unsettled.doubts.terms,
-            coordinator.unsettled.doubts,
-            coordinator.unsettled.is_writing,
+            coordinator.uncommitted.doubts.terms,
+            coordinator.uncommitted.doubts,
+            coordinator.uncommitted.is_writing,
         )
         coordinator.roster.broadcasts.listen_late(KeepWrites, partial(only_at_second, verdicts))
     simulation.network.heal()
@@ -156,8 +156,8 @@ def test_writes_at_dc_one_are_spared_in_both_parts_of_a_divided_replica_set() ->
     assert node.coordinator.table.of_key(A.encode()) is not node.coordinator.table.of_key(B.encode())
 
     lost = [part for key in (A, B) for part in (PUT, 0, key.encode(), 1, b"1", 0)]
-    node.turn(lambda: node.coordinator.unsettled.spare(lost, 0))
-    assert [list(doubt.keys) for doubt in node.coordinator.unsettled.doubts.open] == [[C.encode()]]
+    node.turn(lambda: node.coordinator.uncommitted.spare(lost, 0))
+    assert [list(doubt.keys) for doubt in node.coordinator.uncommitted.doubts.open] == [[C.encode()]]
 
 
 def test_a_replaced_primary_does_not_count_again_in_a_new_ring() -> None:

@@ -1,4 +1,4 @@
-"""The inverses of unsettled operations lead back, and cost little."""
+"""The inverses of uncommitted operations lead back, and cost little."""
 
 import pytest
 
@@ -23,7 +23,7 @@ def reachable(rewinds: Rewinds, clock: int) -> list[int]:
     return [parent // TICK for _, parent, _ in rewinds.way_back(b"k", clock * TICK)]
 
 
-def test_undo_log_skips_undone_operations_and_ends_at_settled_ones() -> None:
+def test_undo_log_skips_undone_operations_and_ends_at_committed_ones() -> None:
     rewinds = Rewinds(Patches())
     for parent, clock in [(1, 2), (2, 3), (2, 4)]:
         pop(rewinds, b"k", parent, clock)

@@ -152,7 +152,7 @@ async def test_a_snapshot_has_whole_transactions_when_all_nodes_are_killed(
     assert cluster.held() == before
 
 
-@pytest.mark.parametrize("after_s", [0.05, 3.0], ids=["unsettled at its end", "in doubt before"])
+@pytest.mark.parametrize("after_s", [0.05, 3.0], ids=["uncommitted at its end", "in doubt before"])
 async def test_unconfirmed_transaction_in_a_snapshot_is_rolled_back_after_a_restart(
     after_s: float, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:

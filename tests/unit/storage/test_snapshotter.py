@@ -55,10 +55,10 @@ def again(folder: Path) -> tuple[Store, list[str]]:
 async def test_saved_data_is_loaded_again(tmp_path: Path) -> None:
     made, notes = snapshotter(tmp_path / "new")
     made.store.metadata.keep_libraries(b"functions")
-    made.store.metadata.unsettled = lambda: b"keys"
+    made.store.metadata.uncommitted = lambda: b"keys"
     await made.take()
     store, events = again(tmp_path / "new")
-    assert (store.metadata.libraries, store.metadata.unsettled()) == (b"functions", b"keys")
+    assert (store.metadata.libraries, store.metadata.uncommitted()) == (b"functions", b"keys")
     assert known(store) == known(made.store)
     assert (made.saves, made.failure, made.is_running, events) == (1, None, False, ["snapshot.restored"])
     assert [event for event, _ in notes] == ["snapshot.made"]

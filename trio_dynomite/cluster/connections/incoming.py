@@ -228,7 +228,7 @@ class Incoming:
         """Do nothing: output is not limited here."""
 
     def closed(self, reason: str) -> None:
-        """Forget the connection. Of the frames that still wait, only unguarded effects are merged."""
+        """Forget the connection. Effects that still wait are merged, except those of quorum frames."""
         self.is_closed, acceptor = True, self.acceptor
         self.callers.strangers.left(self)
         if acceptor is not None and self._inflow is not None and not acceptor.is_closed:

@@ -20,7 +20,7 @@ from trio_dynomite.cluster.recovery.lag import Lag
 from trio_dynomite.cluster.replication.batch import Batch
 from trio_dynomite.cluster.roster import Roster
 from trio_dynomite.data.effect import Flat
-from trio_dynomite.protocol.frames import GUARDED, NOT_AGREED
+from trio_dynomite.protocol.frames import NOT_AGREED, QUORUM_FRAME
 from trio_dynomite.protocol.messages import (
     Busy,
     Claim,
@@ -104,7 +104,7 @@ class Outgoing:
             case Welcome():
                 self._on_welcome(message)
             case Gap():
-                self.roster.coordinator.unsettled.fill_gaps(self.peer, self.link, message)
+                self.roster.coordinator.uncommitted.fill_gaps(self.peer, self.link, message)
             case Busy():
                 self.peer.busy_s = self.roster.turn.mono_s
             case Refuse() | Goodbye():
@@ -143,8 +143,8 @@ class Outgoing:
 
     def rejected(self, effects: Flat, token: int) -> None:
         """Read the peer again: it may have followed another primary that did not have these effects."""
-        if GUARDED <= token < NOT_AGREED:
-            self.roster.coordinator.unsettled.dropped(self.peer, effects)
+        if QUORUM_FRAME <= token < NOT_AGREED:
+            self.roster.coordinator.uncommitted.dropped(self.peer, effects)
         self.roster.disagree(self.peer)
 
     def closed(self, reason: str) -> None:
@@ -153,8 +153,8 @@ class Outgoing:
 
     def unacknowledged(self, batch: Batch, effects: Flat, origin: int, token: int) -> None:
         """Turn effects into hints."""
-        if token and batch.effects and not batch.guarded:
-            self.roster.coordinator.unsettled.spare(effects, batch.acks)
+        if token and batch.effects and not batch.quorum_writes:
+            self.roster.coordinator.uncommitted.spare(effects, batch.acks)
         if not batch.is_hinted:
             self.peer.hints.append(origin, effects)
 

@@ -1,9 +1,9 @@
-"""The output of a link. A guarded frame leaves only when this node has stored its writes.
+"""The output of a link. A quorum frame leaves only when this node has stored its writes.
 
 A replica takes itself and the primary for a majority. If the primary lost the writes in a crash, it would
 not doubt them, and could go on with the third replica. They would then come back key by key.
 
-Later frames wait behind a guarded one, as on a slow network. Only heartbeats pass, if the wait is long.
+Later frames wait behind a quorum frame, as on a slow network. Only heartbeats pass, if the wait is long.
 """
 
 from collections import deque
@@ -25,12 +25,12 @@ class Outbox:
     pipe: Pipe
     gate: Gate | None
     _staged: list[bytes] | None = None
-    """The frames of this turn from a guarded one on. Their commit has no number yet."""
+    """The frames of this turn from a quorum frame on. Their commit has no number yet."""
     _kept: Kept[list[bytes]] = field(factory=deque)
 
     @property
     def is_holding(self) -> bool:
-        """Whether a guarded frame waits."""
+        """Whether a quorum frame waits."""
         return self._staged is not None or bool(self._kept)
 
     def hold(self) -> bool:

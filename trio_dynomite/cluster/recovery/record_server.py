@@ -48,7 +48,7 @@ class RecordServer:
         roster = self.roster
         deltas = deltas_for(roster.store, fetch.lacks, roster.replica.record_of)
         answer = Records(fetch.number, roster.replica.records_of(fetch.keys), deltas)
-        roster.coordinator.unsettled.hold_keys(
+        roster.coordinator.uncommitted.hold_keys(
             keys_of(fetch), partial(self.acceptor.write, answer), partial(self.acceptor.frames.take, fetch)
         )
 
@@ -89,7 +89,7 @@ class RecordServer:
             page.latecomers = tuple(self.horizons.latecomers())
             page.held, page.is_no_source = self.data_ring.held, self.data_ring.ring is None
             self.acceptor.peer.synced_view = self.roster.own.view_number
-            self.roster.coordinator.unsettled.hold_page(
+            self.roster.coordinator.uncommitted.hold_page(
                 self.acceptor.peer,
                 page,
                 partial(self._write_page, page),

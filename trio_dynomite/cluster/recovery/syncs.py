@@ -18,7 +18,7 @@ from trio_dynomite.cluster.recovery.sources import Sources
 from trio_dynomite.cluster.recovery.sync import Sync
 from trio_dynomite.cluster.roster import Roster
 from trio_dynomite.model import NodeState
-from trio_dynomite.protocol.calls import Settle
+from trio_dynomite.protocol.calls import AwaitCommits
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.topology.spans import Spans
 
@@ -42,7 +42,7 @@ class Syncs:
     _again_s: float = 0.0
     _former_primaries: list[Peer] = field(factory=list)
     _unanswered: list[Peer] = field(factory=list)
-    """The former primaries that were asked to settle their writes."""
+    """The former primaries that were asked to commit their writes."""
     _held_until_s: float = 0.0
 
     def __iter__(self) -> Iterator[Sync]:
@@ -81,10 +81,12 @@ class Syncs:
         self._hold()
 
     def let_settle(self, primary: Peer, spans: Spans) -> None:
-        """Like `let_finish`, until a primary from which this node takes over has settled its last writes."""
-        if primary.is_serving and self.roster.own.flags & Ability.GUARDS:
+        """Like `let_finish`, until a primary that this node replaces has committed its last writes."""
+        if primary.is_serving and self.roster.own.flags & Ability.QUORUM_FRAMES:
             self._unanswered.append(primary)
-            self.roster.broadcasts.send(primary, Settle(spans), lambda _: self._unanswered.remove(primary))
+            self.roster.broadcasts.send(
+                primary, AwaitCommits(spans), lambda _: self._unanswered.remove(primary)
+            )
             self._hold()
 
     def _hold(self) -> None:

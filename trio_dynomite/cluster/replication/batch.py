@@ -29,7 +29,7 @@ class Batch:
     effects: Flat = field(factory=list)
     waiting: list[tuple[int, Waiter, bytes]] = field(factory=list)
     """(acknowledgements needed from other replicas, waiter, reply)."""
-    guarded: list[int] = field(factory=list)
+    quorum_writes: list[int] = field(factory=list)
     """The start and end of each stretch of `effects` that quorum writes have made."""
     is_joint: bool = False
     """Whether it has a command on several keys."""
@@ -50,18 +50,18 @@ class Batch:
     is_hinted: bool = False
     """Its effects are in the hints already, so a loss adds none."""
 
-    def guard(self, first: int) -> None:
+    def mark_quorum(self, first: int) -> None:
         """Note that the effects from `first` on belong to a quorum write."""
-        guarded, end = self.guarded, len(self.effects)
-        if guarded and guarded[-1] == first:
-            guarded[-1] = end
+        quorum_writes, end = self.quorum_writes, len(self.effects)
+        if quorum_writes and quorum_writes[-1] == first:
+            quorum_writes[-1] = end
         elif first < end:
-            guarded += (first, end)
+            quorum_writes += (first, end)
 
     @property
-    def is_all_guarded(self) -> bool:
+    def is_all_quorum(self) -> bool:
         """Whether all its effects belong to quorum writes."""
-        return self.guarded == [0, len(self.effects)]
+        return self.quorum_writes == [0, len(self.effects)]
 
     def acked(self, datacenter: str = "") -> None:
         """Count an acknowledgement."""
@@ -111,15 +111,15 @@ class Batch:
             waiter.done(outcome_unknown(need + 1, self.acks + 1))
 
 
-def guarded_keys(effects: Flat, guarded: list[int]) -> Iterator[bytes]:
-    """Iterate over the keys in the stretches of `Batch.guarded`."""
-    for start, end in zip(guarded[::2], guarded[1::2], strict=True):
+def quorum_keys(effects: Flat, quorum_writes: list[int]) -> Iterator[bytes]:
+    """Iterate over the keys in the stretches of `Batch.quorum_writes`."""
+    for start, end in zip(quorum_writes[::2], quorum_writes[1::2], strict=True):
         yield from effects[start + 2 : end : FIELDS]
 
 
-def unguarded_keys(effects: Flat, guarded: list[int]) -> Iterator[bytes]:
+def non_quorum_keys(effects: Flat, quorum_writes: list[int]) -> Iterator[bytes]:
     """Iterate over the keys between these stretches: those that were written at `DC_ONE`."""
-    return guarded_keys(effects, [0, *guarded, len(effects)])
+    return quorum_keys(effects, [0, *quorum_writes, len(effects)])
 
 
 def outcome_unknown(required: int, received: int) -> bytes:

@@ -133,7 +133,7 @@ class Delivery:
             hints.give_back()
             self.deliver(peer)
 
-        self.roster.coordinator.unsettled.hold_keys(keys, send, again)
+        self.roster.coordinator.uncommitted.hold_keys(keys, send, again)
 
     def pass_on(self, sender: Peer, key: bytes) -> None:
         """Offer a record to this datacenter's other replicas, if its delta came from another datacenter.

@@ -3,7 +3,8 @@
 The replica describes what it has (`Lack`), and the other one answers (`Delta`):
 
 * Of a list or a stream, it names its timestamp, and gets the patches since (`storage/patches.py`). A former
-  primary also names the version before its unsettled writes, to which it can go back (`storage/rewinds.py`).
+  primary also names the version before its uncommitted writes, to which it can go back
+  (`storage/rewinds.py`).
 * Of a hash, a set or a sorted set, it sends digests of ranges, in several steps (`data/ranges.py`).
 * If neither works, it gets the whole record. So it does if a transaction builds on more than `PATCHES_A_STEP`
   missed patches, or on a collection that the replica is repairing.

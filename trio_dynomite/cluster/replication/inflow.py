@@ -1,7 +1,7 @@
 """The effects that arrive on one connection: merge them, and acknowledge them in order.
 
 1. A frame is acknowledged when it is stored, and it and all earlier ones have no gaps (`gaps.py`).
-2. A frame from a node that is not primary in this node's view is rejected. If it is guarded, it is not
+2. A frame from a node that is not primary in this node's view is rejected. If it has quorum writes, it is not
    merged either.
 """
 
@@ -17,7 +17,7 @@ from trio_dynomite.cluster.links.joint_frames import JointFrames
 from trio_dynomite.cluster.replication.delivery import Delivery
 from trio_dynomite.cluster.replication.gaps import Gaps
 from trio_dynomite.errors import UnreadableError
-from trio_dynomite.protocol.frames import GUARDED, JOINT, NOT_AGREED
+from trio_dynomite.protocol.frames import JOINT, NOT_AGREED, QUORUM_FRAME
 from trio_dynomite.protocol.messages import Ack, Deltas, Effects, Gap, Guard
 
 if TYPE_CHECKING:
@@ -53,7 +53,7 @@ class Inflow:
     def on_effects(self, sent: Effects) -> None:
         """Merge a frame, or hold it until its transaction is complete."""
         sent.guard, self._guard = self._guard, None
-        is_joint = GUARDED | JOINT <= sent.token < NOT_AGREED
+        is_joint = QUORUM_FRAME | JOINT <= sent.token < NOT_AGREED
         if not is_joint and not self._joint.held:
             self._merge(sent)
             return
@@ -88,7 +88,7 @@ class Inflow:
                 self._fill(sent)
 
     def _is_dropped(self, sent: Effects) -> bool:
-        return GUARDED <= sent.token < NOT_AGREED and not self._counts(sent.token & JOINT - 1, sent)
+        return QUORUM_FRAME <= sent.token < NOT_AGREED and not self._counts(sent.token & JOINT - 1, sent)
 
     def _counts(self, token: int, sent: Effects) -> bool:
         return token in (0, self.roster.own.view_number) or self.roster.coordinator.receiver.counts(
@@ -98,30 +98,30 @@ class Inflow:
     def _merge(self, sent: Effects) -> None:
         self._frames += 1
         roster, origin, effects, token = self.roster, sent.origin, sent.effects, sent.token
-        is_guarded = GUARDED <= token < NOT_AGREED
-        if is_guarded:
+        is_quorum_frame = QUORUM_FRAME <= token < NOT_AGREED
+        if is_quorum_frame:
             token &= JOINT - 1
         counts = token == roster.own.view_number or self._counts(token, sent)
         if not counts:
             self._rejected.append(self._frames)
-            if is_guarded:
+            if is_quorum_frame:
                 self._drop()
                 return
         gaps = roster.replica.merge_effects(origin, effects)
         roster.coordinator.receiver.merged(origin, effects, token, relay=sent.relay)
-        if is_guarded:
+        if is_quorum_frame:
             roster.coordinator.receiver.accepted(
                 self.acceptor.peer, token, sent, has_gaps=bool(gaps) or self._gaps.are_open
             )
         elif counts and token:
-            roster.coordinator.receiver.accepted_unguarded(effects)
+            roster.coordinator.receiver.accepted_non_quorum(effects)
         self._gaps.merged(effects)
         if gaps:
             self._ask(self._gaps.found(gaps, self._frames))
         self.roster.unflushed_acceptors.append(self.acceptor)
 
     def _drop(self) -> None:
-        """Do not merge a guarded frame, nor any record that fills a gap and has a part of its writes."""
+        """Do not merge a quorum frame, nor any record that fills a gap and has a part of its writes."""
         if self._gaps.are_open:
             self.acceptor.pipe.close("a former primary's records were expected")
         else:
@@ -156,9 +156,9 @@ class Inflow:
         self._joint.clear()
 
     def on_late_effects(self, sent: Effects) -> None:
-        """Merge a frame that has waited until the connection has ended, unless it is guarded.
+        """Merge a frame that has waited until the connection has ended, unless it has quorum writes.
 
         Clients have their replies, and a peer that has stopped sends no hints."""
-        if not GUARDED <= sent.token < NOT_AGREED:
+        if not QUORUM_FRAME <= sent.token < NOT_AGREED:
             self.roster.replica.merge_effects(sent.origin, sent.effects)
             self.roster.coordinator.receiver.merged(sent.origin, sent.effects, 0, relay=sent.relay)

@@ -66,7 +66,7 @@ def why_incomplete(surveyor: Surveyor, key: bytes | None) -> str | None:
     elif (
         key is not None
         or reach is None
-        or _are_others_settled(surveyor, surveyor.router.executor.replica_set)
+        or _are_others_committed(surveyor, surveyor.router.executor.replica_set)
     ):
         return None
     if reach is not None:
@@ -74,13 +74,13 @@ def why_incomplete(surveyor: Surveyor, key: bytes | None) -> str | None:
     return _NOT_NOW
 
 
-def _are_others_settled(surveyor: Surveyor, own: ReplicaSet | None) -> bool:
+def _are_others_committed(surveyor: Surveyor, own: ReplicaSet | None) -> bool:
     """Whether the replica sets beside a script's own have all acknowledged writes here, and none that may be
     withdrawn. Its reply waits only for the replicas of its own."""
     if own is not None and own.read_shortfall[Level.DC_QUORUM] and own.write_shortfall[Level.DC_QUORUM]:
         return True  # so it runs at DC_ONE
-    others = [one for one in surveyor.table.replica_sets if one is not own and one.is_guarded]
-    is_writing = surveyor.quorums.comparing.unsettled.is_writing
+    others = [one for one in surveyor.table.replica_sets if one is not own and one.has_quorum_frames]
+    is_writing = surveyor.quorums.comparing.uncommitted.is_writing
     return all([one.may_list(Level.DC_QUORUM) and not is_writing(one) for one in others])
 
 
@@ -129,7 +129,7 @@ def list_locked(
         if (tagged := tagged_key(surveyor.table.ring.partitioner, spec, args)) is not None:
             copies.reach.failure = LISTS + tagged
         raise CommandError(ON_TXN_COORDINATOR)
-    if not _are_others_settled(surveyor, surveyor.table.of_key(surveyor.participant.post.commit_log)):
+    if not _are_others_committed(surveyor, surveyor.table.of_key(surveyor.participant.post.commit_log)):
         copies.reach.failure = TOO_EARLY
         raise CommandError(_NOT_NOW)
     pattern = wanted = None

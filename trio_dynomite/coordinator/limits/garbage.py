@@ -217,7 +217,7 @@ class EarlyCollection:
         needed = serving if may_leave_out else replicas
         if not links.keys() >= set(needed):
             return None
-        if is_majority and replica_set.is_guarded and len(needed) < len(replicas):
+        if is_majority and replica_set.has_quorum_frames and len(needed) < len(replicas):
             self.overrule(replica_set)  # of a write that is kept later, new keys would count as deleted
         horizon = partial_horizon(horizon_ms, self.roster.node.id, MAJORITY if is_majority else MINORITY)
         return Question(replica_set, replica_set.succession.term, slots, links, needed, horizon)

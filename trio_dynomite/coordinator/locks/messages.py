@@ -126,11 +126,11 @@ class Post:
         self.roster.keyspace.looked = NOT_READ
         change()
         if replica_set.acks[level_on(replica_set)]:
-            self.sender.unsettled.guard(batch, first)
+            self.sender.uncommitted.mark_quorum(batch, first)
         self._wait(replica_set, batch, then, for_all)
 
     def pass_on(self, replica_set: ReplicaSet, batches: list[Batch], then: Outcome) -> None:
-        """Replicate a transaction's effects. They need no guard: the commit log has them."""
+        """Replicate a transaction's effects. They need no quorum frame: the commit log has them."""
         self._wait(replica_set, batches[-1], then, True)
         if not replica_set.is_alone:
             for batch in batches:

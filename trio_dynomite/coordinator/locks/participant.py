@@ -150,8 +150,8 @@ class Participant:
     def _may_get_late_writes(self, replica_set: ReplicaSet) -> bool:
         """Whether an unread replica may have writes of an earlier primary that a lock does not overrule."""
         unread = [peer.node.id for peer in replica_set.copies if not peer.agrees(replica_set.number)]
-        are_overruled = replica_set.is_guarded and all(map(self.post.roster.are_in_order, unread))
-        return not replica_set.is_settled or (bool(unread) and not are_overruled)
+        are_overruled = replica_set.has_quorum_frames and all(map(self.post.roster.are_in_order, unread))
+        return not replica_set.is_stable or (bool(unread) and not are_overruled)
 
     def _apply(self, call: Apply, answer: Reply) -> None:
         replica_set = self._replica_set(call.keys, answer, partial(self._apply, call, answer))

@@ -320,8 +320,8 @@ class Spanning:
         is_simple = len(replica_sets) == 1 and not self.is_wide and not store.capabilities.is_remote
         # The only replica set can be divided before the script runs, and key locks can be left from a larger
         # ring.
-        is_settled = is_simple and replica_sets[0].is_settled and not store.hidden.records
-        return not is_settled
+        is_stable = is_simple and replica_sets[0].is_stable and not store.hidden.records
+        return not is_stable
 
     def note_straying(self, script: int) -> None:
         """Send a script directly to the transaction coordinator for a while."""

@@ -1,6 +1,6 @@
 """Copy first, own later: a **learner** copies the slots that the cluster map will give it.
 
-It is in no placement, so it counts for no level and is never primary. Primaries send it their settled
+It is in no placement, so it counts for no level and is never primary. Primaries send it their committed
 effects, without waiting for it and without hints. It syncs each slot with one owner, at a limited rate, and
 repeats that until little is left. Nothing depends on this copy: after the switch, the node syncs with the
 former and present replicas like any new owner (`routing/joint_quorum.py`), and finds its slots equal.

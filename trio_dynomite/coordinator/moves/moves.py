@@ -47,7 +47,7 @@ class Moves:
     cluster: Cluster
     table: RoutingTable
     handoff: Handoff
-    unsettled: WriteGate
+    uncommitted: WriteGate
     on_map: Callable[[], None] = lambda: None
     """Called after a change of the cluster map or the members."""
     members: Members = field(init=False)
@@ -164,7 +164,7 @@ class Moves:
             has_tokens=roster.settings.has_tokens,
             has_all_data=has_all_data,
             has_copied=has_all_data and self.learning.has_copied,
-            is_empty=is_leaving and not (has_hints or self.unsettled.in_doubt) and self.handoff.is_done,
+            is_empty=is_leaving and not (has_hints or self.uncommitted.in_doubt) and self.handoff.is_done,
             obstacle=obstacle,
             weight=roster.settings.weight,
             awaits_seeds=self.cluster.data_ring.is_guess,

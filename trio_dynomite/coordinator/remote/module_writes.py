@@ -169,7 +169,7 @@ class ModuleWrite(Request):
         first = len(replica_set.batch.effects)
         reply = coordinator.executor.execute(spec, self.args, self.resp, replica_set, replica_set.batch)
         if need:
-            coordinator.unsettled.guard(replica_set.batch, first)
+            coordinator.uncommitted.mark_quorum(replica_set.batch, first)
         if coordinator.store.written:
             coordinator.written_keys.notice()
         if need < 0:

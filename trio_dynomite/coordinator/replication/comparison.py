@@ -55,7 +55,7 @@ class Comparing:
     deadlines: Deadlines
     turn: Turn
     counters: Counters
-    unsettled: WriteGate
+    uncommitted: WriteGate
 
 
 @define(eq=False)
@@ -94,9 +94,9 @@ class Comparison:
         self.deadline_s = self.comparing.deadlines.watch(self, self.comparing.turn.mono_s)
         self.comparing.replica.store.pin(self.keys)
         if self.level is Level.DC_EACH_SAFE_QUORUM and self.replica_set.remote:
-            # Other datacenters get a write only when it is settled here.
+            # Other datacenters get a write only when it is committed here.
             self.compared = compared
-            self.comparing.unsettled.hold_keys(self.keys, self._go_on, self._go_on)
+            self.comparing.uncommitted.hold_keys(self.keys, self._go_on, self._go_on)
         else:
             self._ask_all(compared)
 
@@ -195,7 +195,7 @@ class Comparison:
 
     def _is_hard_to_repair(self) -> bool:
         """Whether a difference is better left to the primary. It would find a far one, too, but later."""
-        is_near = not all(map(self.comparing.unsettled.roster.is_far, self.differing))
+        is_near = not all(map(self.comparing.uncommitted.roster.is_far, self.differing))
         return is_near and max(map(self.comparing.replica.weight_of, self.keys)) > LARGE_BYTES
 
     def leave_to_primary(self, primary: Peer) -> None:
@@ -259,14 +259,14 @@ class Comparison:
             return
         effects = as_partial(self.comparing.replica.records_of(self.keys, may_offer=True))
         self.reply = self.answer()
-        self.comparing.unsettled.hold_keys(self.keys, partial(self._send_settled, effects), self._go_on)
+        self.comparing.uncommitted.hold_keys(self.keys, partial(self._send_committed, effects), self._go_on)
 
     def _go_on(self) -> None:
-        """Compare again, after a wait for unsettled writes."""
+        """Compare again, after a wait for uncommitted writes."""
         if not self.is_over:
             self._compare_again()
 
-    def _send_settled(self, effects: Flat) -> None:
+    def _send_committed(self, effects: Flat) -> None:
         if self.is_over:
             return
         links = [peer.link for peer in self.compared if peer.link is not None and peer.is_open]

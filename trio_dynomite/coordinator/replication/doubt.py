@@ -118,5 +118,5 @@ class Doubt:
 
     @property
     def takes_acknowledgements(self) -> bool:
-        """Whether the acknowledgements of the last frame can still settle the writes."""
+        """Whether the acknowledgements of the last frame can still commit the writes."""
         return self.is_one_queue and not (self.is_moved or self.is_overruled)

@@ -1,18 +1,18 @@
 """Doubts: keep or withdraw, as a whole, the quorum writes that no majority has acknowledged.
 
-Their clients got `UNKNOWN`, and their records have not left this node (`unsettled.py`). Another primary may
+Their clients got `UNKNOWN`, and their records have not left this node (`uncommitted.py`). Another primary may
 have gone on without them, so merging them key by key could leave half a transaction. The node asks the other
 replicas for their verdicts (`verdicts.py`):
 
-* If a majority has acknowledged the writes, only that news was lost, and they are settled. This is the usual
-  case after a kill or a pause, and it moves no records.
+* If a majority has acknowledged the writes, only that news was lost, and they are committed. This is the
+  usual case after a kill or a pause, and it moves no records.
 * If no other primary has written since, the node **keeps** the writes. It sends their records in one call,
   until a majority has them. A replica that accepts them refuses the frames of any primary that has not read
   them.
 * Otherwise it **withdraws** them. It forgets these records, without tombstones, and fetches them from a
   replica that has copied the new primary, or from all replicas. It does the latter, too, if the verdicts
   differ and the writes could not be kept for a while. It then leaves out replicas that are in doubt
-  themselves, if the others must have all settled writes.
+  themselves, if the others must have all committed writes.
 
 Meanwhile it is not ready as the primary of these keys. A key that it also wrote at `DC_ONE` is never
 withdrawn: that write was acknowledged. `tests/properties/test_failover_model.py` checks these rules.
@@ -28,7 +28,7 @@ change.
 
 With four racks or more, a replica can be in doubt about a **copy**: frames that its primary has not confirmed
 (`unconfirmed.py`), or an offer that it has accepted. It keeps them if their author confirms them after all,
-or if a majority has them. Otherwise, it offers them as the primary would. Some may be settled, so it
+or if a majority has them. Otherwise, it offers them as the primary would. Some may be committed, so it
 withdraws them only with the records of replicas that must have those. Without such replicas, it keeps them if
 the later primaries have acknowledged nothing, or if all replicas answer. Otherwise it waits.
 
@@ -218,14 +218,14 @@ class Doubts:
             if doubt.is_in_minority and not was_in_minority:
                 self._wake()
             judges = self._judges(doubt)
-            may_guard = self.roster.own.flags & Ability.GUARDS
+            may_guard = self.roster.own.flags & Ability.QUORUM_FRAMES
             if not (judges and may_guard) or self._ends_deadlock(doubt):
                 self._end(doubt, "doubt.kept")
             elif not doubt.is_asking and self.roster.turn.mono_s >= doubt.next_s:
                 self._ask_author(doubt)
 
     def _ask_author(self, doubt: Doubt) -> None:
-        """End the doubt about a copy if its author has settled the writes. Otherwise, ask for verdicts.
+        """End the doubt about a copy if its author has committed the writes. Otherwise, ask for verdicts.
 
         Each change of the ring makes such doubts. Verdicts may take seconds to end them, and an offer drops
         the frames of the present primary."""
@@ -296,7 +296,7 @@ class Doubts:
         if not doubt.takes_acknowledgements or self.roster.store.health.has_unstored:
             self._judge(doubt, verdicts)
         elif self._are_enough(doubt, acknowledging):
-            self.terms.settled(doubt.replica_sets[0], doubt.until)
+            self.terms.committed(doubt.replica_sets[0], doubt.until)
             self._end(doubt, "doubt.kept")
         elif self._are_enough(doubt, acknowledging + may_answer) and doubt.delays < _ATTEMPTS_TO_CONNECT:
             self._count_attempt(doubt, verdicts)
@@ -325,7 +325,7 @@ class Doubts:
         elif not silent and doubt.witnesses <= with_data and (prefers_all or not willing):
             doubt.rivals = [peer.node.id for peer in rivals]
             self._fetch(doubt, list(verdicts))
-        elif is_stuck and not silent and not doubt.is_moved and _have_settled(doubt, _sources(verdicts)):
+        elif is_stuck and not silent and not doubt.is_moved and _have_committed(doubt, _sources(verdicts)):
             self._fetch(doubt, _sources(verdicts))
         elif keepers and self._are_enough(doubt, keepers) and not doubt.is_overruled:
             self._offer(doubt, keepers)
@@ -346,12 +346,14 @@ class Doubts:
         """Decide about writes that this node has as a replica."""
         willing = [peer for peer, one in verdicts.items() if not (one.is_overruled or doubt.is_overruled)]
         sources = _sources(verdicts)
-        has_settled = any([verdicts[peer].has_copied for peer in sources]) or _have_settled(doubt, sources)
+        has_committed = any([verdicts[peer].has_copied for peer in sources]) or _have_committed(
+            doubt, sources
+        )
         if self._are_enough(doubt, verdicts) and not self._may_wipe(doubt, verdicts):
             doubt.harmless_attempts += 1
         if self._are_enough(doubt, [peer for peer in willing if verdicts[peer].has_writes]):
             self._end(doubt)
-        elif len(willing) < len(verdicts) and has_settled:
+        elif len(willing) < len(verdicts) and has_committed:
             self._fetch(doubt, sources)
         elif doubt.harmless_attempts > _ATTEMPTS:
             self._end(doubt, "doubt.kept")
@@ -384,7 +386,7 @@ class Doubts:
         call = KeepWrites(
             doubt.spans,
             doubt.since,
-            self.terms.copied_on(doubt.spans) if doubt.is_copy else self.terms.settled_on(doubt.spans),
+            self.terms.copied_on(doubt.spans) if doubt.is_copy else self.terms.committed_on(doubt.spans),
             self.roster.replica.records_of([key for key in doubt.keys if key not in large]),
             selected(writes, lambda one: one[2] in large and one[0] != FLUSH),
             doubt.until,
@@ -481,8 +483,8 @@ def _sources(verdicts: dict[Peer, Verdict]) -> list[Peer]:
     return [peer for peer, verdict in verdicts.items() if verdict.has_data and not verdict.is_in_doubt]
 
 
-def _have_settled(doubt: Doubt, sources: list[Peer]) -> bool:
-    """Whether every majority includes one of these replicas, so that they have all settled writes."""
+def _have_committed(doubt: Doubt, sources: list[Peer]) -> bool:
+    """Whether every majority includes one of these replicas, so that they have all committed writes."""
     read = {peer.name for peer in sources}
     return all([2 * len(group - read) <= len(group) for group in doubt.groups])
 

@@ -1,7 +1,7 @@
 """The gate through which batches and records leave a node.
 
 This one lets all of them pass. That is enough for a plain cache: it has no records by which a write could be
-withdrawn. `unsettled.py` has the gate of all other nodes.
+withdrawn. `uncommitted.py` has the gate of all other nodes.
 """
 
 from __future__ import annotations
@@ -31,27 +31,27 @@ class WriteGate:
 
     roster: Roster
     has_changed: bool = field(default=False, init=False)
-    """Whether there are guarded writes that were not stored yet."""
+    """Whether there are quorum writes that were not stored yet."""
 
     # Batches
 
-    def guard(self, batch: Batch, first: int) -> None:
+    def mark_quorum(self, batch: Batch, first: int) -> None:
         """Note that the effects of `batch` from `first` on belong to a quorum write."""
-        batch.guard(first)
+        batch.mark_quorum(first)
         self.has_changed = True
 
     def takes(self, replica_set: ReplicaSet, batch: Batch, spread: Callable[[Any], None]) -> bool:
-        """Whether the gate sends this batch itself, and calls `spread` when it is settled."""
+        """Whether the gate sends this batch itself, and calls `spread` when it is committed."""
         return False
 
     def dropped(self, peer: Peer, effects: Flat) -> None:
-        """A replica has dropped a guarded frame."""
+        """A replica has dropped a quorum frame."""
 
     def spare(self, effects: Flat, acks: int) -> None:
         """A link has ended when only so many replicas had acknowledged these writes at `DC_ONE`."""
 
     def is_writing(self, replica_set: ReplicaSet) -> bool:
-        """Whether a replica set has guarded writes on their way."""
+        """Whether a replica set has quorum writes on their way."""
         return False
 
     @property

@@ -36,7 +36,7 @@ class _Held:
     @property
     def lacks_majority(self) -> bool:
         """Whether the batch has a quorum write that is not acknowledged."""
-        return bool(self.batch.guarded) and self.batch.acks < self.replica_set.others_needed
+        return bool(self.batch.quorum_writes) and self.batch.acks < self.replica_set.others_needed
 
     def done(self, reply: bytes) -> None:
         """Note that a majority has the batch, or by an error that none has acknowledged it."""

@@ -109,7 +109,7 @@ class QuorumRead(Comparison):
         acknowledge an empty frame only then."""
         is_for_write = self.spec is COMPARE and self.level is Level.DC_EACH_SAFE_QUORUM
         if is_for_write and not self.is_outdated:
-            self._send_settled([])
+            self._send_committed([])
         else:
             super()._agreed()
 
@@ -293,7 +293,7 @@ class Confirmation(WriteReply):
             self.comparing.turn.soon(partial(self.try_again, nobody_to_compare_with(self.level)))
 
     def try_again(self, reason: str) -> None:
-        """Answer when the keys are settled, and a majority says that no other primary has acted."""
+        """Answer when the keys are committed, and a majority says that no other primary has acted."""
         if self.is_over:
             return
         replica_set, verdicts = self.replica_set, Batch(outstanding=len(self._tokens))
@@ -316,7 +316,7 @@ class Confirmation(WriteReply):
         verdicts.waiting.append((replica_set.others_needed, ReplyTo(note), b""))
         for link, token in self._tokens:  # ahead of the sync that ends these tokens
             link.ask_ahead(CheckToken(token, self.keys), partial(_count_verdict, verdicts))
-        self.comparing.unsettled.hold_keys(self.keys, partial(note, False), partial(note, True))
+        self.comparing.uncommitted.hold_keys(self.keys, partial(note, False), partial(note, True))
 
     def _finish(self, reply: bytes) -> None:
         """Answer. If a replica differed, check that no other node was primary meanwhile."""
@@ -437,7 +437,7 @@ class Quorums:
         first = len(batch.effects)
         with self.messages.gathering(is_wanted=everywhere and bool(replica_set.remote)) as messages:
             reply = self.executor.execute(spec, args, caller.resp, replica_set, batch)
-        self.comparing.unsettled.guard(batch, first)
+        self.comparing.uncommitted.mark_quorum(batch, first)
         if not reply:
             return reply
         announcer = self.messages.announcer(messages, reply) if messages else None
@@ -478,9 +478,11 @@ class Quorums:
     ) -> bytes | None:
         """Compare replicas before answering a write whose effects are in `batch`."""
         everywhere = caller.write_level == Level.DC_EACH_SAFE_QUORUM
-        # Without a guard, other datacenters may be the first to acknowledge.
+        # Without a quorum frame, other datacenters may be the first to acknowledge.
         remote = (
-            sum(map(len, replica_set.remote.values())) if everywhere and not replica_set.is_guarded else 0
+            sum(map(len, replica_set.remote.values()))
+            if everywhere and not replica_set.has_quorum_frames
+            else 0
         )
         keys, need = self._keys_on(replica_set, spec, args), replica_set.others_needed + remote
         write = VerifiedWrite(
@@ -545,7 +547,7 @@ class Quorums:
 
     def term_of(self, replica_set: ReplicaSet) -> Term:
         """Return the term in which this primary lists keys now."""
-        return Term(replica_set, self.comparing.unsettled.roster.own)
+        return Term(replica_set, self.comparing.uncommitted.roster.own)
 
     def confirm_list(self, terms: list[Term], then: Callable[[bool], None]) -> None:
         """Find out whether a list of keys is valid that this primary has made in these terms, one for each
@@ -577,4 +579,4 @@ class Quorums:
             else:
                 then(is_valid())
 
-        self.comparing.unsettled.hold_replica_set(replica_set, compare, partial(then, False))
+        self.comparing.uncommitted.hold_replica_set(replica_set, compare, partial(then, False))

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from attrs import define
 
 from trio_dynomite.cluster.liveness.peer import Peer
-from trio_dynomite.cluster.replication.batch import unguarded_keys
+from trio_dynomite.cluster.replication.batch import non_quorum_keys
 from trio_dynomite.coordinator.replication.read_your_writes import ReadYourWrites
 from trio_dynomite.coordinator.replication.sending import Sender
 from trio_dynomite.coordinator.replication.unconfirmed import UnconfirmedWrites
@@ -36,7 +36,7 @@ class Receiver:
     sender: Sender
     read_your_writes: ReadYourWrites
     unconfirmed: UnconfirmedWrites | None
-    """None in a plain cache, which gets no guarded frames."""
+    """None in a plain cache, which gets no quorum frames."""
     takes: Callable[[int], bool]
     """Whether to accept this many more bytes although storage cannot write them."""
 
@@ -71,7 +71,7 @@ class Receiver:
             self.read_your_writes.note((origin, number), last_clock(effects))
 
     def accepted(self, peer: Peer, token: int, sent: Effects, *, has_gaps: bool) -> None:
-        """A guarded frame of this primary is merged."""
+        """A quorum frame of this primary is merged."""
         if self.unconfirmed is None:
             return
         effects, guard, terms = sent.effects, sent.guard, self.unconfirmed.doubts.terms
@@ -88,10 +88,10 @@ class Receiver:
                         effects if len(replica_sets) == 1 else self.table.by_replica_set(effects)[replica_set]
                     )
                     self.unconfirmed.accepted(
-                        replica_set, peer, own, clock, unguarded_keys(effects, guard.stretches)
+                        replica_set, peer, own, clock, non_quorum_keys(effects, guard.stretches)
                     )
 
-    def accepted_unguarded(self, effects: Flat) -> None:
+    def accepted_non_quorum(self, effects: Flat) -> None:
         """Another frame of a primary is merged."""
         if effects and self.unconfirmed and (self.unconfirmed.open or self.unconfirmed.doubts.open):
             self.unconfirmed.spare(self.table.of_effects(effects), effects[2::FIELDS])

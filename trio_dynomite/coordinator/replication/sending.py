@@ -2,8 +2,8 @@
 
 The replicas in this datacenter get a batch directly. Every other datacenter gets it through one gateway,
 which relays it. Replicas that are down get hints. A frame to a replica in this datacenter has the token that
-makes the replica count it. A batch with quorum writes goes to a majority first (`unsettled.py`). Learners get
-the effects of their slots after that (`moves/learning.py`).
+makes the replica count it. A batch with quorum writes goes to a majority first (`uncommitted.py`). Learners
+get the effects of their slots after that (`moves/learning.py`).
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.coordinator.limits.deadlines import Deadlines
     from trio_dynomite.coordinator.replication.gate import WriteGate
-    from trio_dynomite.coordinator.replication.unsettled import Pending
+    from trio_dynomite.coordinator.replication.uncommitted import Pending
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
     from trio_dynomite.coordinator.routing.table import RoutingTable
     from trio_dynomite.model import Node
@@ -44,7 +44,7 @@ class Sender:
     turn: Turn
     table: RoutingTable
     deadlines: Deadlines
-    unsettled: WriteGate
+    uncommitted: WriteGate
     dirty: list[ReplicaSet] = field(factory=list)
     """Replica sets with effects to send at the end of the turn."""
     native_effects: Callable[[], Flat] = list
@@ -100,7 +100,7 @@ class Sender:
             self._replicate(replica_set, batch)
         if direct.effects:
             replica_set.direct = Batch()
-            if not self.unsettled.takes(replica_set, direct, self._spread_directly):
+            if not self.uncommitted.takes(replica_set, direct, self._spread_directly):
                 self._send_to_learners(replica_set, direct, direct.effects)
                 self._send(direct, replica_set, direct.effects, list(replica_set.everywhere()), [])
         for sent in (batch, direct):
@@ -109,7 +109,7 @@ class Sender:
 
     def _replicate(self, replica_set: ReplicaSet, batch: Batch) -> None:
         """Send a batch to the replicas in this datacenter, and to one gateway in each other one."""
-        if not self.unsettled.takes(replica_set, batch, self._spread):
+        if not self.uncommitted.takes(replica_set, batch, self._spread):
             self._send_to_learners(replica_set, batch, batch.effects)
             self._send(
                 batch,
@@ -119,21 +119,23 @@ class Sender:
                 self._gateways(replica_set, batch.effects),
             )
 
-    def _spread(self, settled: Pending) -> None:
-        """Send a settled batch to the replicas that have not got it."""
-        replica_set = settled.replica_set
-        self._send_rest(settled, replica_set.copies, self._gateways(replica_set, settled.effects))
+    def _spread(self, committed: Pending) -> None:
+        """Send a committed batch to the replicas that have not got it."""
+        replica_set = committed.replica_set
+        self._send_rest(committed, replica_set.copies, self._gateways(replica_set, committed.effects))
 
-    def _spread_directly(self, settled: Pending) -> None:
-        self._send_rest(settled, settled.replica_set.everywhere(), [])
+    def _spread_directly(self, committed: Pending) -> None:
+        self._send_rest(committed, committed.replica_set.everywhere(), [])
 
-    def _send_rest(self, settled: Pending, peers: Iterable[Peer], gateways: list[Peer]) -> None:
-        if settled.replica_set.is_retired:
-            settled.whole.hint(settled.effects)
+    def _send_rest(self, committed: Pending, peers: Iterable[Peer], gateways: list[Peer]) -> None:
+        if committed.replica_set.is_retired:
+            committed.whole.hint(committed.effects)
             return
-        self._send_to_learners(settled.replica_set, settled.batch, settled.effects)
-        if (rest := [peer for peer in peers if peer not in settled.sent]) or gateways:
-            self._send(settled.batch, settled.replica_set, settled.effects, rest, gateways, settled.body)
+        self._send_to_learners(committed.replica_set, committed.batch, committed.effects)
+        if (rest := [peer for peer in peers if peer not in committed.sent]) or gateways:
+            self._send(
+                committed.batch, committed.replica_set, committed.effects, rest, gateways, committed.body
+            )
 
     def _send_to_learners(self, replica_set: ReplicaSet, batch: Batch, effects: Flat) -> None:
         """Send each learner its part. Nothing waits for it, and a sync brings what it misses."""
@@ -187,7 +189,8 @@ class Sender:
         """Return the number of the view in which `peer` accepted this node as primary of `replica_set`."""
         if peer.node.datacenter != self.node.datacenter:
             return 0
-        if batch.guarded and peer.is_read_in_part:  # it would take them for a minority's writes at DC_ONE
+        # It would take them for a minority's writes at DC_ONE.
+        if batch.quorum_writes and peer.is_read_in_part:
             return NOT_AGREED
         return peer.token if replica_set.number in peer.agreed else NOT_AGREED
 

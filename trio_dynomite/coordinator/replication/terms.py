@@ -1,6 +1,6 @@
 """What a replica remembers of primaries' terms, so that it can judge a former primary's doubt (`doubts.py`).
 
-For each part of the ring and each primary of this datacenter, it has two clocks: that of the last guarded
+For each part of the ring and each primary of this datacenter, it has two clocks: that of the last quorum
 write, and that up to which it has copied the primary's records. Both are stored with the data. The first also
 goes to every peer that connects, so a replica that has lost its data knows it again.
 
@@ -49,17 +49,17 @@ class Terms:
     has_changed: bool = False
     """Whether they must be stored."""
     acknowledged: dict[tuple[ReplicaSet, int], int] = field(factory=dict)
-    """For each replica set and primary, the clock of the last guarded frame that was merged without a gap."""
+    """For each replica set and primary, the clock of the last quorum frame that was merged without a gap."""
     _written: Clocks = field(factory=dict)
     """Under a negative id is the clock at which that primary began to write in its last run."""
     _copied: Clocks = field(factory=dict)
     """Under a negative id is a clock at which it was certainly the primary, and no author of a late write."""
     _began: int = 0
-    """A clock of this run that is not after `since` of any of its doubts; 0 until its first guarded write."""
+    """A clock of this run that is not after `since` of any of its doubts; 0 until its first quorum write."""
     _withdrawn: int = 0
     """The clock of the last write that this node has made and withdrawn."""
     _received: dict[ReplicaSet, tuple[int, int]] = field(factory=dict)
-    """With four racks or more: the author and the clock of the last guarded frame or offer."""
+    """With four racks or more: the author and the clock of the last quorum frame or offer."""
     _followed: dict[ReplicaSet, tuple[Peer, int, int]] = field(factory=dict)
     """The primary whose frame was accepted last, with this node's and its own view number."""
     _last_frame: dict[ReplicaSet, int] = field(factory=dict)
@@ -68,7 +68,7 @@ class Terms:
     _copying: set[ReplicaSet] = field(factory=set)
 
     def accepted(self, replica_set: ReplicaSet, primary: Peer, token: int, clock: int) -> None:
-        """Note a guarded frame. After the first one of a term, copy the primary's records."""
+        """Note a quorum frame. After the first one of a term, copy the primary's records."""
         self._raise(self._written, replica_set.spans, primary.node.id, clock)
         self._last_frame[replica_set] = clock
         if self._followed.get(replica_set) != (term := (primary, token, primary.token)):
@@ -76,7 +76,7 @@ class Terms:
             self.roster.turn.soon(self.tick)
 
     def writing(self, replica_set: ReplicaSet, clock: int) -> int:
-        """Note a guarded write of this node. Return the clock at which it began to write in this run."""
+        """Note a quorum write of this node. Return the clock at which it began to write in this run."""
         self._began = min(self._began or clock, clock - 1, replica_set.succession.ready_clock)
         self.began(replica_set, self.roster.node.id, self._began)
         return self._began
@@ -102,7 +102,7 @@ class Terms:
             self.acknowledged.pop((replica_set, doubt.author), None)
 
     def has_own_writes(self, since: int) -> bool:
-        """Whether this node still has all guarded writes that it has made after this clock."""
+        """Whether this node still has all quorum writes that it has made after this clock."""
         return 0 < self._began <= since and self._withdrawn <= since
 
     def has_writes(self, replica_set: ReplicaSet, author: int, since: int, until: int) -> bool:
@@ -112,7 +112,7 @@ class Terms:
         its, clock = self._received.get(replica_set, (0, 0))
         return its == author and clock >= until
 
-    def settled(self, replica_set: ReplicaSet, clock: int) -> None:
+    def committed(self, replica_set: ReplicaSet, clock: int) -> None:
         """Note that a majority has a write of this node, which has read a majority before."""
         for clocks in (self._written, self._copied):
             self._raise(clocks, replica_set.spans, self.roster.node.id, clock)
@@ -130,21 +130,21 @@ class Terms:
         return int(self.roster.settings.lease_s * 1000) << COUNTER_BITS
 
     def overrule(self, replica_set: ReplicaSet) -> None:
-        """Let all replicas refuse the doubtful writes of former primaries, as after a guarded write."""
+        """Let all replicas refuse the doubtful writes of former primaries, as after a quorum write."""
         self._raise(self._written, replica_set.spans, self.roster.node.id, self._now())
         self.has_changed = True
         self.roster.broadcasts.send_each(self.roster.neighbours.chosen, Share(TERMS, self.written()))
 
-    def last_settled(self, replica_set: ReplicaSet) -> int:
+    def last_committed(self, replica_set: ReplicaSet) -> int:
         """Return the clock of this node's last write on this replica set that a majority has."""
         return self._copied.get(replica_set.spans, {}).get(self.roster.node.id, 0)
 
-    def settled_on(self, spans: Spans) -> int:
-        """Return the last clock at which this node had settled writes on all of these spans, in any ring."""
+    def committed_on(self, spans: Spans) -> int:
+        """Return the last clock at which this node had committed writes on all these spans, in any ring."""
         return self._copied_until(spans, self.roster.node.id.__eq__)
 
     def copied_on(self, spans: Spans) -> int:
-        """Return a clock before which this node has all settled writes on these spans, of any primary.
+        """Return a clock before which this node has all committed writes on these spans, of any primary.
 
         The author of a write that was kept late counts as primary for a lease, and may lack others."""
         if not self.roster.own.has_synced(spans):

@@ -1,4 +1,4 @@
-"""Unconfirmed writes: with four racks or more, a replica keeps a guarded frame to itself until it is settled.
+"""Unconfirmed writes: with four racks or more, a replica holds a quorum frame back until it is committed.
 
 With three racks, a frame that one replica has accepted is on a majority. With more, a new primary may never
 have seen it, and an old `SET` would wipe later increments. So the replica asks the primary to **confirm** its
@@ -32,7 +32,7 @@ _IN_DOUBT = b"in doubt"
 
 @define(eq=False)
 class Frames:
-    """Guarded frames of one replica set that are confirmed together."""
+    """Quorum frames of one replica set that are confirmed together."""
 
     primary: Peer
     since: int
@@ -65,7 +65,7 @@ class UnconfirmedWrites:
     def accepted(
         self, replica_set: ReplicaSet, primary: Peer, effects: Flat, clock: int, spared: Iterable[bytes]
     ) -> None:
-        """Note a guarded frame with writes of its primary, up to this clock."""
+        """Note a quorum frame with writes of its primary, up to this clock."""
         each = self.open.setdefault(replica_set, [])
         if not each or each[-1].is_asked or each[-1].primary is not primary:
             each.append(Frames(primary, clock - 1))
@@ -135,11 +135,11 @@ class UnconfirmedWrites:
             else:
                 self.roster.turn.soon(partial(then, None))
 
-    def _answered(self, replica_set: ReplicaSet, frames: Frames, is_settled: Any) -> None:
+    def _answered(self, replica_set: ReplicaSet, frames: Frames, is_committed: Any) -> None:
         each = self.open.get(replica_set, [])
         if frames not in each:
             return
-        if is_settled is not True:
+        if is_committed is not True:
             self.doubts.fence([replica_set])  # its next frames may be of a later term
             self._doubt(replica_set)
             return

@@ -34,7 +34,7 @@ class Verdicts:
     terms: Terms
     doubts: Doubts
     is_writing: Callable[[ReplicaSet], bool]
-    """Whether this node has guarded writes on their way."""
+    """Whether this node has quorum writes on their way."""
 
     def listen(self) -> None:
         """Answer the calls of nodes in doubt."""
@@ -104,7 +104,7 @@ class Verdicts:
             or not self._may_judge(peer, replica_sets)
             or self._overruling(call, author)
             or any(map(self.is_writing, replica_sets))
-            or any([call.settled <= doubt.until for doubt in earlier])
+            or any([call.committed <= doubt.until for doubt in earlier])
         ):
             answer(None)
             return

@@ -35,7 +35,7 @@ _decode = msgspec.msgpack.Decoder().decode
 
 STRAYED, BLOCKED_BY_LOCK, TOO_EARLY = b"!strayed\r\n", b"!lent\r\n", b"!early\r\n"
 """Replies to TRY, which no script can give: it has used a key of another slot, has used a locked one, or has
-listed keys that are locked or not settled."""
+listed keys that are locked or not committed."""
 BEHIND = b"!behind\r\n"
 """The reply to TRY or SPAN if the attempt that it follows has not succeeded on this node."""
 LISTS = b"!lists "

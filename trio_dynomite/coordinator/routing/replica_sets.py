@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from trio_dynomite.native.clients import ReplicaSet as Native
 
 _CANNOT_STORE = "; replicas whose storage is full or fails do not count"
-_GUARDED_FROM = 3
+_QUORUM_FRAMES_FROM = 3
 """With fewer racks, there is no majority without the primary."""
 _NOT_LEFT = "needs a majority of the replicas that were before the ring changed"
 _NOT_STARTED = "this node is still opening its storage"
@@ -99,14 +99,14 @@ class ReplicaSet:
     """The names of the replicas in `order`."""
     has_stamps: bool = True
     """If not, only the replica that took a write can tell of it, by a hint before its answer to a sync."""
-    is_guarded: bool = False
-    """Whether quorum writes are guarded (`replication/unsettled.py`). All replicas must support that."""
+    has_quorum_frames: bool = False
+    """Whether it uses quorum frames (`replication/uncommitted.py`). All replicas must support them."""
     others_needed: int = 0
     """How many replicas beside a primary are a majority."""
     is_in_doubt: bool = False
     """Whether this node has writes that it may have to withdraw."""
     has_unconfirmed: bool = False
-    """Whether it has a primary's writes that may not be settled (`replication/unconfirmed.py`)."""
+    """Whether it has a primary's writes that may not be committed (`replication/unconfirmed.py`)."""
     primary: Peer | None = None
     """The primary, if it is another node; else None."""
     acks: list[int] = field(factory=lambda: [UNREACHABLE] * len(Level))
@@ -153,7 +153,9 @@ class ReplicaSet:
             self._look_back(own)
         self.serves = self.is_replica and is_normal and (has_all_data or self.me not in self.unsynced)
         self._count_replicas(own)
-        self.is_guarded = bool(own.flags & Ability.GUARDS) and len(self.order) >= _GUARDED_FROM
+        self.has_quorum_frames = (
+            bool(own.flags & Ability.QUORUM_FRAMES) and len(self.order) >= _QUORUM_FRAMES_FROM
+        )
         self.check_ready()
 
     def check_ready(self) -> None:
@@ -241,7 +243,7 @@ class ReplicaSet:
             self.formers, self.unsynced = (), frozenset()
 
     @property
-    def is_settled(self) -> bool:
+    def is_stable(self) -> bool:
         """Whether this node has a copy, and no change of the ring is being prepared or finished."""
         return self.is_replica and not (self.learners or self.formers or self.unsynced)
 

@@ -14,7 +14,7 @@ from trio_dynomite.storage.remote.driver import Bundle, Change, FullError, Reply
 from trio_dynomite.storage.remote.unwritten import Unwritten
 from trio_dynomite.storage.servers.pipe import LOST
 
-UNSETTLED, FLUSH_STAMP, _TRIAL = b"U", b"F", b"T"
+UNCOMMITTED, FLUSH_STAMP, _TRIAL = b"U", b"F", b"T"
 """Names of notes. That of a flush timestamp goes on with its slots."""
 UNANSWERED_MAX = 16 << 20
 """With more bytes of unanswered writes, writers wait: the node keeps several copies of them."""
@@ -71,8 +71,8 @@ class BatchedStore(BatchedReader):
             return
         if self._notes:
             self._add_notes()
-        if UNSETTLED in self._bound_notes:
-            self._add_bound_notes([UNSETTLED])
+        if UNCOMMITTED in self._bound_notes:
+            self._add_bound_notes([UNCOMMITTED])
         self._begin_sending()
         if self.cache.dirty:
             self._pack(self._take_dirty())
@@ -272,7 +272,7 @@ class BatchedStore(BatchedReader):
         unwritten, dirty, self.cache.dirty = self.unwritten, self.cache.dirty, {}
         unwritten.entries.update(dirty)
         unwritten.notes |= dict.fromkeys(notes)
-        if unwritten.is_news and (dirty or notes or self._delayed or UNSETTLED in self._bound_notes):
+        if unwritten.is_news and (dirty or notes or self._delayed or UNCOMMITTED in self._bound_notes):
             commit, self._delayed = self._delayed or self._new_commit(1), None
             # The replies of this turn reach the gate after this call, so they are refused in a later one.
             self._try(lambda _: self._not_taken([], [commit], unwritten.why), commit)

@@ -20,14 +20,14 @@ from trio_dynomite.data.stamp import milliseconds, pack, unpack
 from trio_dynomite.model import ENGINES, Capabilities
 from trio_dynomite.storage.contract import SLOTS, SLOTS_OPEN, hash_of
 from trio_dynomite.storage.metadata import Item
-from trio_dynomite.storage.remote.batched import FLUSH_STAMP, UNSETTLED, BatchedStore
+from trio_dynomite.storage.remote.batched import FLUSH_STAMP, UNCOMMITTED, BatchedStore
 from trio_dynomite.storage.remote.cache import Entry
 from trio_dynomite.storage.remote.calendar import ServerCalendar
 from trio_dynomite.storage.remote.driver import WITNESS, Head, Reply, Was
 from trio_dynomite.storage.remote.slots import NO_KEYS, ListedSlot, Look, counted_as
 from trio_dynomite.storage.store import Store
 
-_METADATA = {Item.IDENTITY: b"I", Item.MEMBERS: b"N", Item.LIBRARIES: b"L", Item.UNSETTLED: UNSETTLED}
+_METADATA = {Item.IDENTITY: b"I", Item.MEMBERS: b"N", Item.LIBRARIES: b"L", Item.UNCOMMITTED: UNCOMMITTED}
 _HORIZON = b"C"
 _SERVER_RUN = b"S"
 PARTITIONER = b"P"
@@ -409,10 +409,10 @@ class ListedStore(BatchedStore):
         self._bound_notes[_HORIZON + slot.to_bytes(2)] = lambda: pack(self.horizons[slot])
 
     def _write_metadata(self, item: Item) -> None:
-        if item is Item.UNSETTLED:
+        if item is Item.UNCOMMITTED:
             # They go with the records, or a doubt could end before its writes are withdrawn. They are encoded
             # only then, since many turns may wait for one sending.
-            self._bound_notes[UNSETTLED] = self.metadata.unsettled
+            self._bound_notes[UNCOMMITTED] = self.metadata.uncommitted
         else:
             self._notes[_METADATA[item]] = self.metadata.encoded(item)
         if item is Item.IDENTITY:  # not before the identity, which says if data is behind

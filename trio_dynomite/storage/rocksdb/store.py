@@ -10,7 +10,7 @@ Besides the records, the bodies, the journal, the tallies and the calendar, the 
     "L" → the libraries of functions
     "M" → the data format and the partitioner
     "P" → the members of its cluster
-    "U" → the keys of its unsettled writes
+    "U" → the keys of its uncommitted writes
 
 A start reads the journal, the tallies, the flush timestamps and the GC horizons, whatever the number of
 records. The data survives the end of the process in every case. `syncing.py` describes which writes survive a
@@ -53,7 +53,7 @@ from trio_dynomite.storage.watched import Recounting
 from trio_dynomite.wording import quoted_text, reason_of
 
 _FLUSH_STAMPS, _HORIZONS, _DATABASES, ORIGIN, _HIDDEN = b"F", b"C", b"D", b"M", b"H"
-_METADATA = {Item.IDENTITY: b"I", Item.MEMBERS: b"P", Item.LIBRARIES: b"L", Item.UNSETTLED: b"U"}
+_METADATA = {Item.IDENTITY: b"I", Item.MEMBERS: b"P", Item.LIBRARIES: b"L", Item.UNCOMMITTED: b"U"}
 FORMAT = 4
 _LOOK_EVERY_S = 0.5
 _STALL_MAX_S = 0.01

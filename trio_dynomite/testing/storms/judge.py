@@ -113,7 +113,7 @@ def _left_over(simulation: Simulation) -> Iterator[str]:
         left = {
             "in flight": coordinator.load.in_flight,
             "bytes of what waits": coordinator.load.waiting_bytes,
-            "doubts": len(coordinator.unsettled.in_doubt),
+            "doubts": len(coordinator.uncommitted.in_doubt),
             "loans": sum(
                 [coordinator.table.of_key(name).is_replica for name in coordinator.store.hidden.records]
             ),

@@ -409,4 +409,4 @@ def test_plain_cache_has_only_one_repair() -> None:
 def test_a_plain_cache_has_neither_locks_nor_doubts() -> None:
     coordinator = cluster(1).nodes[NAMES[0]].coordinator
     assert coordinator.router.locks is None
-    assert type(coordinator.unsettled) is WriteGate
+    assert type(coordinator.uncommitted) is WriteGate

@@ -1,14 +1,14 @@
-"""Unsettled writes: a quorum write leaves its primary only as a whole, until a majority has it.
+"""Uncommitted writes: a quorum write leaves its primary only as a whole, until a majority has it.
 
-A batch with quorum writes is **guarded**. When this node has stored it, it goes only to the replicas that
-accept this node as primary, and a replica that follows another primary by then drops it. It is **settled**
-when a majority has acknowledged it. Only then it goes to the other replicas and datacenters.
+A batch with quorum writes travels in a **quorum frame**. When this node has stored it, it goes only to the
+replicas that accept this node as primary, and a replica that follows another primary by then drops it. It is
+**committed** when a majority has acknowledged it. Only then it goes to the other replicas and datacenters.
 
 Hints, syncs and repairs send single records, which could be half a transaction. So what they have read while
-a batch was unsettled waits here, too. If the batch does not settle, its writes are in doubt (`doubts.py`).
-The keys of unsettled writes are stored with the data, so the doubt also survives a crash.
+a batch was uncommitted waits here, too. If the batch does not commit, its writes are in doubt (`doubts.py`).
+The keys of uncommitted writes are stored with the data, so the doubt also survives a crash.
 
-With one or two racks, no primary can reach a quorum without this node, and nothing is guarded.
+With one or two racks, no primary can reach a quorum without this node, and there are no quorum frames.
 """
 
 from __future__ import annotations
@@ -22,13 +22,13 @@ from attrs import define, field
 
 from trio_dynomite.cluster.links.frame_queue import keys_of
 from trio_dynomite.cluster.links.packed import encode_effects
-from trio_dynomite.cluster.replication.batch import Batch, guarded_keys, unguarded_keys
+from trio_dynomite.cluster.replication.batch import Batch, non_quorum_keys, quorum_keys
 from trio_dynomite.coordinator.replication.doubt import RACKS, Doubt
 from trio_dynomite.coordinator.replication.gate import Act, WriteGate
 from trio_dynomite.data.effect import FIELDS, Flat, newest_clock, selected
 from trio_dynomite.model import NodeState
-from trio_dynomite.protocol.calls import Confirm, Settle
-from trio_dynomite.protocol.frames import GUARDED, JOINT, Ability, Condition, decode_body, encode_body
+from trio_dynomite.protocol.calls import AwaitCommits, Confirm
+from trio_dynomite.protocol.frames import JOINT, QUORUM_FRAME, Ability, Condition, decode_body, encode_body
 from trio_dynomite.protocol.messages import Gap, Guard, Slots
 from trio_dynomite.topology.divided import parts_beside
 
@@ -47,9 +47,9 @@ _NOT_ONLY_QUORUMS = ~int(Condition.ONLY_QUORUMS)
 
 @define(eq=False)
 class Pending:
-    """A batch that is guarded, or that follows a guarded one. It waits for the batch's acknowledgements."""
+    """A batch with quorum writes, or one behind such a batch. It waits for the batch's acknowledgements."""
 
-    whole: Unsettled
+    whole: UncommittedWrites
     replica_set: ReplicaSet
     batch: Batch
     effects: Flat
@@ -70,19 +70,19 @@ class Pending:
         if reply:
             self.whole.failed(self)
         else:
-            self.whole.settled(self)
+            self.whole.committed(self)
 
 
 @define(eq=False)
 class Held:
-    """Records that wait until some batches are settled."""
+    """Records that wait until some batches are committed."""
 
     left: int
     send: Act
     again: Act
 
     def done(self, reply: bytes) -> None:
-        """Count a batch that is settled, or give up if `reply` is an error."""
+        """Count a batch that is committed, or give up if `reply` is an error."""
         if reply and self.left > 0:
             self.left = -1
             self.again()
@@ -92,14 +92,14 @@ class Held:
 
 
 @define(eq=False)
-class Unsettled(WriteGate):
-    """The unsettled writes of one node."""
+class UncommittedWrites(WriteGate):
+    """The uncommitted writes of one node."""
 
     table: RoutingTable
     doubts: Doubts
     unconfirmed: UnconfirmedWrites
     _pending: dict[ReplicaSet, deque[Pending]] = field(factory=dict)
-    """In order. The first one of a replica set is guarded."""
+    """In order. The first one of a replica set has quorum writes."""
     _has_stored_keys: bool = False
     _unsent: list[tuple[Batch, int]] = field(factory=list)
     """The batches behind `_pending` at the end of the last turn, with their sizes."""
@@ -110,21 +110,20 @@ class Unsettled(WriteGate):
     def __attrs_post_init__(self) -> None:
         able = self.roster.store.capabilities
         if able.is_scannable and able.has_stamps:  # caches cannot copy a primary's records
-            self.roster.own.flags |= int(Ability.GUARDS)
+            self.roster.own.flags |= int(Ability.QUORUM_FRAMES)
         self.roster.broadcasts.listen_late(Confirm, self._on_confirm)
-        self.roster.broadcasts.listen_late(Settle, self._on_settle)
+        self.roster.broadcasts.listen_late(AwaitCommits, self._on_await_commits)
 
     # Batches
 
     def takes(self, replica_set: ReplicaSet, batch: Batch, spread: Callable[[Pending], None]) -> bool:
-        """Send a batch to the agreeing replicas, and leave the others to `spread`. False: it needs no
-        guard."""
+        """Send a batch to the agreeing replicas; `spread` serves the rest. False: it is no quorum frame."""
         # A majority has the commit log's effects already.
-        if not (self._has_written_alone or batch.is_all_guarded or batch.origin):
+        if not (self._has_written_alone or batch.is_all_quorum or batch.origin):
             self._has_written_alone = self.doubts.has_changed = True
             self.roster.own.flags &= _NOT_ONLY_QUORUMS
         queue = self._pending.get(replica_set)
-        if queue is None and not (batch.guarded and replica_set.is_guarded):
+        if queue is None and not (batch.quorum_writes and replica_set.has_quorum_frames):
             if replica_set.is_in_doubt:
                 self.doubts.spare(self.doubts.on([replica_set]), batch.effects[2::FIELDS])
             return False
@@ -133,24 +132,24 @@ class Unsettled(WriteGate):
         pending = Pending(self, replica_set, batch, batch.effects, body, self._since(replica_set), spread)
         if len(replica_set.local_names) > RACKS:
             began = self.doubts.terms.writing(replica_set, newest_clock(batch.effects))
-            pending.guard = Guard(began, batch.guarded).encoded()
+            pending.guard = Guard(began, batch.quorum_writes).encoded()
         self._pending.setdefault(replica_set, deque()).append(pending)
         # With one replica, this node is a majority only for what it has stored.
         if not (replica_set.is_in_doubt or self.roster.store.health.has_unstored):
             for peer in replica_set.copies:
                 if _agrees(peer, replica_set):
                     self._send_missing(replica_set, peer)
-        if batch.guarded:
+        if batch.quorum_writes:
             batch.waiting.insert(0, (replica_set.others_needed, pending, b""))
             if batch.outstanding < replica_set.others_needed:
                 batch.expire()
         return True
 
     def _since(self, replica_set: ReplicaSet) -> int:
-        return max(replica_set.succession.ready_clock, self.doubts.terms.last_settled(replica_set))
+        return max(replica_set.succession.ready_clock, self.doubts.terms.last_committed(replica_set))
 
     def _first_since(self, replica_set: ReplicaSet) -> int:
-        """Return a clock before all unsettled writes of a replica set."""
+        """Return a clock before all uncommitted writes of a replica set."""
         return queue[0].since if (queue := self._pending.get(replica_set)) else self._since(replica_set)
 
     def _send_missing(self, replica_set: ReplicaSet, peer: Peer) -> None:
@@ -162,24 +161,24 @@ class Unsettled(WriteGate):
         way = peer.link, peer.token
         for pending in self._pending.get(replica_set, ()):
             if pending.sent.get(peer) != way:
-                counts = peer not in pending.sent and (peer.acknowledges or not pending.batch.guarded)
+                counts = peer not in pending.sent and (peer.acknowledges or not pending.batch.quorum_writes)
                 batch = pending.batch if counts else Batch()
                 pending.sent[peer] = way
-                token = peer.token | GUARDED | (JOINT if pending.batch.is_joint else 0)
+                token = peer.token | QUORUM_FRAME | (JOINT if pending.batch.is_joint else 0)
                 peer.link.wait_for_storage()
                 if pending.guard:
                     peer.link.outbox.write(pending.guard)
                 peer.link.send_effects(pending.body, batch, self.roster.node.id, pending.effects, token=token)
 
-    def settled(self, last: Pending) -> None:
+    def committed(self, last: Pending) -> None:
         """Send these and all earlier writes to the remaining replicas."""
         replica_set = last.replica_set
         queue = self._pending.get(replica_set)
         if queue is None or last not in queue:
             return
-        self.doubts.terms.settled(replica_set, newest_clock(last.effects))
+        self.doubts.terms.committed(replica_set, newest_clock(last.effects))
         is_past = False
-        while queue and not (is_past and queue[0].batch.guarded):
+        while queue and not (is_past and queue[0].batch.quorum_writes):
             pending = queue.popleft()
             is_past = is_past or pending is last
             pending.spread(pending)
@@ -187,7 +186,7 @@ class Unsettled(WriteGate):
             del self._pending[replica_set]
 
     def failed(self, one: Pending) -> None:
-        """Doubt all unsettled writes of a replica set: each may build on the others."""
+        """Doubt all uncommitted writes of a replica set: each may build on the others."""
         if one not in self._pending.get(one.replica_set, ()):
             return
         queue = self._pending.pop(one.replica_set)
@@ -209,11 +208,11 @@ class Unsettled(WriteGate):
         else:
             self._hold(replica_sets, [], partial(answer, True), partial(answer, None))
 
-    def _on_settle(self, acceptor: Acceptor, call: Settle, answer: Reply) -> None:
+    def _on_await_commits(self, acceptor: Acceptor, call: AwaitCommits, answer: Reply) -> None:
         self._hold(self.table.of_spans(call.spans), [], partial(answer, True), partial(answer, None))
 
     def spare(self, effects: Flat, acks: int) -> None:
-        """Never withdraw the keys of these writes at `DC_ONE`, which came before the unsettled ones, unless
+        """Never withdraw the keys of these writes at `DC_ONE`, which came before the uncommitted ones, unless
         they are on a majority."""
         # The ring may have changed since.
         for replica_set, group in self.table.by_replica_set(effects).items():
@@ -232,7 +231,7 @@ class Unsettled(WriteGate):
                 peer.hints.append(self.roster.node.id, group)
 
     def dropped(self, peer: Peer, effects: Flat) -> None:
-        """Send a replica that has dropped a guarded frame no more of them, until it agrees again."""
+        """Send a replica that has dropped a quorum frame no more of them, until it agrees again."""
         peer.agreed -= {replica_set.number for replica_set in self.table.by_replica_set(effects)}
         peer.hints.append(self.roster.node.id, effects)
 
@@ -253,17 +252,19 @@ class Unsettled(WriteGate):
     # Records
 
     def is_writing(self, replica_set: ReplicaSet) -> bool:
-        """Whether a replica set has guarded writes on their way."""
-        return bool(self._guarded(replica_set))
+        """Whether a replica set has quorum writes on their way."""
+        return bool(self._quorum_writes(replica_set))
 
-    def _guarded(self, replica_set: ReplicaSet) -> list[Batch]:
-        """Return the batches after which all writes of a replica set so far are settled."""
+    def _quorum_writes(self, replica_set: ReplicaSet) -> list[Batch]:
+        """Return the batches after which all writes of a replica set so far are committed."""
         if unsent := [
-            one for one in (replica_set.batch, replica_set.direct) if one.guarded and replica_set.is_guarded
+            one
+            for one in (replica_set.batch, replica_set.direct)
+            if one.quorum_writes and replica_set.has_quorum_frames
         ]:
             return unsent
         sent = (pending.batch for pending in reversed(self._pending.get(replica_set, ())))
-        return next(([batch] for batch in sent if batch.guarded), [])
+        return next(([batch] for batch in sent if batch.quorum_writes), [])
 
     def hold_keys(self, keys: Sequence[bytes], send: Act, again: Act) -> None:
         """Call `send` when the present records of these keys may leave, or `again` if they must be read
@@ -327,7 +328,7 @@ class Unsettled(WriteGate):
         self, replica_sets: Iterable[ReplicaSet], unconfirmed: list[ReplicaSet], send: Act, again: Act
     ) -> None:
         retired = [replica_set for replica_set in self._pending if replica_set.is_retired]
-        batches = [(one, batch) for one in (*replica_sets, *retired) for batch in self._guarded(one)]
+        batches = [(one, batch) for one in (*replica_sets, *retired) for batch in self._quorum_writes(one)]
         if not (batches or unconfirmed):
             send()
             return
@@ -353,10 +354,10 @@ class Unsettled(WriteGate):
 
     def _fill(self, peer: Peer, link: Link, replica_set: ReplicaSet, gap: Gap) -> None:
         """The acknowledgement of an agreeing replica may depend on the records. So it gets them immediately,
-        behind all unsettled writes. It does not take them if it has dropped one of those."""
+        behind all uncommitted writes. It does not take them if it has dropped one of those."""
         filling = self.roster.replica.filling
         agrees = _agrees(peer, replica_set)
-        if agrees and self._guarded(replica_set) and not any([one.is_retired for one in self._pending]):
+        if agrees and self._quorum_writes(replica_set) and not any([one.is_retired for one in self._pending]):
             self.roster.coordinator.sender.send_all()
             if not replica_set.is_in_doubt:
                 self._send_missing(replica_set, peer)
@@ -375,7 +376,7 @@ class Unsettled(WriteGate):
         if self._is_open:
             return
         store, self._is_open = self.roster.store, True
-        if stored := store.metadata.unsettled():
+        if stored := store.metadata.uncommitted():
             doubts, terms, *more = decode_body(stored)
             if more and more[0]:
                 self.roster.own.flags &= _NOT_ONLY_QUORUMS
@@ -383,7 +384,7 @@ class Unsettled(WriteGate):
             self.doubts.terms.load(terms)
             for packed in doubts:
                 self.doubts.add(Doubt.read(packed))
-        store.metadata.unsettled = self._packed
+        store.metadata.uncommitted = self._packed
 
     def end_turn(self) -> None:
         """Store the changes with the records of this turn."""
@@ -394,7 +395,7 @@ class Unsettled(WriteGate):
         if self._has_stored_keys and unsent and unsent != self._unsent:
             self.has_changed = True
         self._unsent = unsent
-        # It may stop before the next tick. The next run would doubt settled writes, and fetch whole values.
+        # It may stop before the next tick. The next run would doubt committed writes, and fetch whole values.
         if self._has_stored_keys and not self._has_keys and self.roster.own.state is NodeState.STANDBY:
             doubts.has_changed = True
         if self.unconfirmed.has_changed:
@@ -402,22 +403,22 @@ class Unsettled(WriteGate):
         if (self.has_changed or doubts.has_changed or doubts.terms.has_changed) and self._is_open:
             self._has_stored_keys = self.has_changed or self._has_keys
             self.has_changed = doubts.has_changed = doubts.terms.has_changed = False
-            self.roster.store.metadata.keep_unsettled()
+            self.roster.store.metadata.keep_uncommitted()
 
     def tick(self) -> None:
-        """Do the periodic work. Keys that are settled by now are removed from storage."""
+        """Do the periodic work. Keys that are committed by now are removed from storage."""
         self.doubts.terms.tick()
         self.doubts.tick()
         self.unconfirmed.ask()
         self.doubts.has_changed |= self._has_stored_keys and not self._has_keys
         rewinds = self.roster.store.rewinds
         if self.roster.settings.writes_quorums and not rewinds.is_on:
-            rewinds.is_on = any([replica_set.is_guarded for replica_set in self.table.replica_sets])
+            rewinds.is_on = any([replica_set.has_quorum_frames for replica_set in self.table.replica_sets])
         for key in list(rewinds.steps):
-            rewinds.keep_after(key, self._unsettled_since(key))
+            rewinds.keep_after(key, self._uncommitted_since(key))
 
-    def _unsettled_since(self, key: bytes) -> int | None:
-        """Return a clock before the unsettled and doubtful writes that a key may have."""
+    def _uncommitted_since(self, key: bytes) -> int | None:
+        """Return a clock before the uncommitted and doubtful writes that a key may have."""
         replica_set = self.table.of_key(key)
         clocks = [doubt.since for doubt in self.doubts.open if key in doubt.keys]
         if self.is_writing(replica_set):
@@ -440,7 +441,7 @@ class Unsettled(WriteGate):
             unsent = [
                 one
                 for one in (replica_set.batch, replica_set.direct)
-                if one.guarded or (queue and one.effects)
+                if one.quorum_writes or (queue and one.effects)
             ]
             if queue or unsent:
                 since = self._first_since(replica_set)
@@ -468,9 +469,9 @@ def _agrees(peer: Peer, replica_set: ReplicaSet) -> bool:
 
 def _doubtful(sent: Sequence[Pending], unsent: Sequence[Batch] = ()) -> list[bytes]:
     """Return the keys that only quorum writes have changed."""
-    guarded: dict[bytes, None] = {}
+    quorum_writes: dict[bytes, None] = {}
     spared = {key for one in sent for key in one.spared}
     for effects, batch in [(one.effects, one.batch) for one in sent] + [(one.effects, one) for one in unsent]:
-        guarded |= dict.fromkeys(guarded_keys(effects, batch.guarded))
-        spared.update(unguarded_keys(effects, batch.guarded))
-    return [key for key in guarded if key not in spared]
+        quorum_writes |= dict.fromkeys(quorum_keys(effects, batch.quorum_writes))
+        spared.update(non_quorum_keys(effects, batch.quorum_writes))
+    return [key for key in quorum_writes if key not in spared]
