@@ -18,12 +18,12 @@ import pytest
 from attrs import frozen
 
 SIZE = int(os.environ.get("MODEL_SIZE", "2"))
-GATE, DROP, CATCH_UP, FENCE, WITHDRAW = RULES = (
+GATE, DROP, CATCH_UP, FENCE, ROLL_BACK = RULES = (
     "records of an uncommitted write do not leave",
     "a replica drops the frames of a replaced primary",
     "one refusal is enough only from a replica that has copied the new primary",
     "a replica that accepts a late write refuses the current primary",
-    "a refused write is withdrawn",
+    "a refused write is rolled back",
 )
 Parts = frozenset[tuple[int, int]]
 """What a node stores: (transaction, key)."""
@@ -166,19 +166,19 @@ class Model:
                 accepted = state.accepted(at, number).saw(at, state.term + 0.5, author, number)
                 # Its own write is older than one that the author has committed.
                 if node.uncommitted is not None:
-                    accepted = self.withdrawn(accepted, at, [author]).with_node(at, leads=0)
+                    accepted = self.rolled_back(accepted, at, [author]).with_node(at, leads=0)
                 yield accepted if self.without == FENCE else accepted.with_node(at, follows=0)
                 continue
             if node.uncommitted is not None:
                 continue
             refusing.append(at)
             if node.copied > number or self.without == CATCH_UP:
-                yield self.withdrawn(state, author, [at])
+                yield self.rolled_back(state, author, [at])
         if refusing and all(state.nodes[at].uncommitted is None for at in others):
-            yield self.withdrawn(state, author, others)
+            yield self.rolled_back(state, author, others)
 
-    def withdrawn(self, state: State, author: int, sources: list[int]) -> State:
-        kept = state.nodes[author].parts if self.without == WITHDRAW else frozenset()
+    def rolled_back(self, state: State, author: int, sources: list[int]) -> State:
+        kept = state.nodes[author].parts if self.without == ROLL_BACK else frozenset()
         return state.with_node(
             author, uncommitted=None, parts=kept.union(*[state.nodes[at].parts for at in sources])
         )

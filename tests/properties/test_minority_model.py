@@ -24,7 +24,7 @@ HOLD_FRAMES, HOLD_OFFERS, FENCE, RUNS, SOURCES = RULES = (
     "a replica keeps an offer to itself until a majority has it",
     "a replica that accepts an offer refuses the current primary",
     "a later run of the author overrules its writes",
-    "a copy is withdrawn only with the records of replicas that have all committed writes",
+    "a copy is rolled back only with the records of replicas that have all committed writes",
 )
 
 

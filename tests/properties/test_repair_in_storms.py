@@ -7,7 +7,7 @@ import pytest
 from trio_dynomite.cluster.recovery import sync_pages
 from trio_dynomite.cluster.replication import deltas
 from trio_dynomite.data import cells, ranges
-from trio_dynomite.storage import patches, rewinds, sizes
+from trio_dynomite.storage import patches, rollback_log, sizes
 from trio_dynomite.testing.storms.forms import SHORT
 from trio_dynomite.testing.storms.kinds import STORMS
 from trio_dynomite.testing.storms.spanning import SpanningStorm
@@ -28,7 +28,7 @@ def test_random_faults_cause_no_anomaly_if_every_collection_and_slot_is_repaired
     for module, limits in {
         sizes: {"LARGE_BYTES": 0},
         patches: {"LARGE_BYTES": 0, "_ELEMENTS_MIN": 0, "_TRAIL_BYTES": 0},
-        rewinds: {"_LONG": 0},
+        rollback_log: {"_LONG": 0},
         sync_pages: {"_TINY": 0, "_GROUPS_FROM": 1, "_KEYS_A_GROUP": 1},
         deltas: {"CELLS_A_STEP": 40, "PATCHES_A_STEP": 2},
         cells: {"PARTS_FROM": 2 + seed % 2 * 100},

@@ -209,7 +209,7 @@ def test_a_primary_that_was_cut_off_waits_for_the_replica_with_its_write() -> No
         cluster.wait(3.0)
 
 
-WITHDRAWN = {
+ROLLED_BACK = {
     "list": ["RPUSH k a", "LPOP k 2", "RPOP k 3", "LSET k 7 a", "LTRIM k 1 -3", f"LREM k 1 {NAMES[20]}"],
     "stream": [
         "XADD k MAXLEN 95 * f a",
@@ -230,7 +230,7 @@ def test_rollback_of_an_unknown_write_sends_only_the_differing_elements(
     cluster = filled(kind, has_servers=is_killed)
     write(cluster, *CHANGE[kind])
     cluster.isolate("a1")
-    cluster.connect("a1").send("MULTI", *WITHDRAWN[kind], "EXPIRE k 50", "INCR {k}n", "EXEC")
+    cluster.connect("a1").send("MULTI", *ROLLED_BACK[kind], "EXPIRE k 50", "INCR {k}n", "EXEC")
     cluster.wait(0.05)
     if is_killed:
         cluster.kill("a1")

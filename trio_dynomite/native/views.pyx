@@ -327,11 +327,11 @@ cdef class View:
             raise RuntimeError("a view was used after its key had been replaced")
         if not is_none(access.replaced):
             read(access.replaced)[self.key].before_operation(self.body, operation)
-        stamp, rewinds = access.take_stamp(), access.merger.store.rewinds
-        inverse = rewinds.before(self.key, self.body, operation) if rewinds.is_on else None
+        stamp, rollback_log = access.take_stamp(), access.merger.store.rollback_log
+        inverse = rollback_log.before(self.key, self.body, operation) if rollback_log.is_on else None
         result = access.merger.patch(site, self.key, stamp, operation, not is_none(access.effects))
         if inverse is not None:
-            rewinds.after(self.key, old[0], stamp, inverse, operation, result)
+            rollback_log.after(self.key, old[0], stamp, inverse, operation, result)
         if not is_none(access.effects):
             access.add_effect(PATCH, self.slot, self.key, [packed_stamp(stamp_from_int(old[0])), *operation], old[3])
         return result

@@ -1,4 +1,4 @@
-"""Inverses: what takes back one change of a body (`undo.py`, `rewinds.py`).
+"""Inverses: what takes back one change of a body (`undo.py`, `rollback_log.py`).
 
 An inverse is made before its change, and keeps only what the change replaces. It must be called when the body
 is again as the change has left it.

@@ -36,13 +36,13 @@ def _patch(ks: Writer, slot: int, key: bytes, body: Any, operation: Sequence[Any
     record = ks.store.records[slot][key]
     if ks.replaced is not None:
         ks.replaced[key].before_operation(body, operation)
-    rewinds = ks.store.rewinds
-    inverse = rewinds.before(key, body, operation) if rewinds.is_on else None
+    rollback_log = ks.store.rollback_log
+    inverse = rollback_log.before(key, body, operation) if rollback_log.is_on else None
     result = body.apply(operation)
     clock, expires_ms = ks.clock, record[EXPIRES]
     clock.last = stamp = clock.last + TICK
     if inverse is not None:
-        rewinds.after(key, record[STAMP], stamp, inverse, operation, result)
+        rollback_log.after(key, record[STAMP], stamp, inverse, operation, result)
     new = (stamp, record[VALUE], stamp if expires_ms else 0, expires_ms, body)  # hot: LPUSH
     ks.store.set(slot, key, new)
     if ks.effects is not None:

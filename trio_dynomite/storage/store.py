@@ -77,7 +77,7 @@ from trio_dynomite.storage.health import Health
 from trio_dynomite.storage.listing import Listing
 from trio_dynomite.storage.metadata import Metadata
 from trio_dynomite.storage.patches import Patches
-from trio_dynomite.storage.rewinds import Rewinds
+from trio_dynomite.storage.rollback_log import RollbackLog
 from trio_dynomite.storage.start import Start
 from trio_dynomite.storage.usage import Usage
 from trio_dynomite.storage.watched import Recounting, Watched
@@ -111,7 +111,9 @@ class Store(Listing):
     with_dead_cells: set[int] = field(factory=set)
     """Slots with collections that may have tombstones for elements."""
     patches: Patches = field(factory=Patches)
-    rewinds: Rewinds = field(init=False, default=Factory(lambda self: Rewinds(self.patches), takes_self=True))
+    rollback_log: RollbackLog = field(
+        init=False, default=Factory(lambda self: RollbackLog(self.patches), takes_self=True)
+    )
     expiry_index: Calendar = field(factory=ExpiryIndex)
     revived: dict[bytes, int] = field(factory=dict)
     """Collections that have expired here, and got their elements back from a replica where they had not yet;
@@ -506,7 +508,7 @@ class Store(Listing):
         """Delete the bodies that were replaced since `keep_bodies`, and not restored."""
 
     def restore(self, slot: int, key: bytes, record: Record, before: int) -> None:
-        """Like `set`, with a record that was at `key` earlier in this turn, or whose body was rewound."""
+        """Like `set`, with a record that was at `key` earlier in this turn, or whose body was rolled back."""
         self.patches.undo(key, record[STAMP])
         self.set(slot, key, record, before)
 

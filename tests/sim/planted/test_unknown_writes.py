@@ -24,7 +24,7 @@ def guard_nothing(patch: pytest.MonkeyPatch) -> None:
 
 
 def keep_overruled_writes(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(Doubts, "_withdraw", lambda self, doubt, keys, copies: None)
+    patch.setattr(Doubts, "_roll_back", lambda self, doubt, keys, copies: None)
 
 
 def hold_no_records(patch: pytest.MonkeyPatch) -> None:

@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from tests.unit.simulated.accounts import ONE, TRANSFER, WITHDRAWN, overruled, started
+from tests.unit.simulated.accounts import ONE, ROLLED_BACK, TRANSFER, overruled, started
 from trio_dynomite.cluster.links.broadcast import Reply
 from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.coordinator.replication.doubt import Doubt
@@ -38,7 +38,7 @@ def test_unknown_write_is_resolved_although_the_cache_soon_drops_its_records(
         cluster.simulation.run_for(0.01)
 
     assert cluster.logged("doubt.withdrawn" if is_overruled else "doubt.kept") == 1
-    assert cluster.held() == (WITHDRAWN if is_overruled else [b"90", b"110", b"100"])
+    assert cluster.held() == (ROLLED_BACK if is_overruled else [b"90", b"110", b"100"])
     for node in cluster.simulation.nodes.values():
         node.disk.close()
 
@@ -101,7 +101,7 @@ def test_unknown_write_is_still_rolled_back_after_a_crash_during_its_rollback(
     simulation.restart(first)
     cluster.heal()
 
-    assert cluster.held() == WITHDRAWN
+    assert cluster.held() == ROLLED_BACK
 
 
 @pytest.mark.parametrize(("overruling", "full"), [(3, 0), (2, 2)])
@@ -133,7 +133,7 @@ def test_unknown_write_is_rolled_back_if_too_few_replicas_can_store_it(overrulin
 
     assert replies[0].startswith(b"-UNKNOWN")
     cluster.write(first, "MSET {t}a 95 {t}c 105")
-    assert cluster.held() == WITHDRAWN
+    assert cluster.held() == ROLLED_BACK
 
 
 def test_unknown_writes_of_two_primaries_are_resolved_although_two_replicas_are_full() -> None:

@@ -218,7 +218,7 @@ def test_committed_transaction_wins_over_a_late_write_of_a_former_primary() -> N
     cluster = started()
     simulation, key = cluster.simulation, cluster.keys["$a"]
     participant, other = cluster.primary(key), cluster.primary(cluster.keys["$b"])
-    cluster.client()("RPUSH $a first")  # at DC_ONE, so that a late write would not be withdrawn
+    cluster.client()("RPUSH $a first")  # at DC_ONE, so that a late write would not be rolled back
     simulation.run_for(1.0)
     simulation.crash(participant)
     simulation.run_for(2.0)

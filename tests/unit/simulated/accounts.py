@@ -14,7 +14,7 @@ from trio_dynomite.testing.simulation import Simulation
 
 ONE, QUORUM = Level.DC_ONE, Level.DC_QUORUM
 TRANSFER = "SET {t}a 90; SET {t}b 110"
-WITHDRAWN = [b"95", b"100", b"105"]
+ROLLED_BACK = [b"95", b"100", b"105"]
 """The accounts after `overruled`."""
 
 

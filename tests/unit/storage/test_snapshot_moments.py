@@ -8,7 +8,7 @@ import pytest
 import trio
 from attrs import evolve
 
-from tests.unit.simulated.accounts import QUORUM, TRANSFER, WITHDRAWN, Cluster, started
+from tests.unit.simulated.accounts import QUORUM, ROLLED_BACK, TRANSFER, Cluster, started
 from trio_dynomite.config.settings import Storage
 from trio_dynomite.node.store_factory import make_snapshotter
 from trio_dynomite.storage import snapshot
@@ -72,7 +72,7 @@ async def test_a_snapshot_records_a_failover_during_its_writing(tmp_path: Path) 
         cluster, second, tmp_path, lambda: cluster.write(second, "SET {t}a 95; SET {t}c 105")
     )
     restart_all(cluster, [doubtful, newest, oldest])
-    assert cluster.held() == WITHDRAWN
+    assert cluster.held() == ROLLED_BACK
 
 
 async def test_snapshot_omits_an_unknown_outcome_that_was_resolved_while_it_was_written(
@@ -180,4 +180,4 @@ async def test_unconfirmed_transaction_in_a_snapshot_is_rolled_back_after_a_rest
     node.disk.restore((saver.folder / SNAPSHOT).read_bytes())
     simulation.restart(first)
     cluster.heal()
-    assert cluster.held() == WITHDRAWN
+    assert cluster.held() == ROLLED_BACK

@@ -75,7 +75,7 @@ class Conflicts:
     log: Callable[..., None]
     count: int = 0
     is_in_doubt: Callable[[bytes], bool] = lambda key: False
-    """Whether this node's last write of a key was not acknowledged, and may be withdrawn."""
+    """Whether this node's last write of a key was not acknowledged, and may be rolled back."""
     are_in_order: Callable[[int], bool] = lambda node: False
     """Whether this node and the one with this id cannot have acknowledged concurrent writes."""
     had_minority: Callable[[int], bool] = lambda node: True
@@ -262,7 +262,7 @@ class Conflicts:
         return apart[0] < at_ms <= (apart[1] or self._now_ms)
 
     def _found(self, key: bytes, theirs: int) -> None:
-        # After a kill, acknowledged writes are in doubt, too. Another datacenter's write withdraws none.
+        # After a kill, acknowledged writes are in doubt, too. Another datacenter's write rolls nothing back.
         if is_hidden(key) or (self.is_in_doubt(key) and theirs & NODE_MASK not in self._far):
             return
         self.count += 1

@@ -4,7 +4,7 @@ The replica describes what it has (`Lack`), and the other one answers (`Delta`):
 
 * Of a list or a stream, it names its timestamp, and gets the patches since (`storage/patches.py`). A former
   primary also names the version before its uncommitted writes, to which it can go back
-  (`storage/rewinds.py`).
+  (`storage/rollback_log.py`).
 * Of a hash, a set or a sorted set, it sends digests of ranges, in several steps (`data/ranges.py`).
 * If neither works, it gets the whole record. So it does if a transaction builds on more than `PATCHES_A_STEP`
   missed patches, or on a collection that the replica is repairing.
@@ -34,7 +34,7 @@ from trio_dynomite.protocol.frames import PAGE_BYTES
 from trio_dynomite.protocol.messages import Delta, Lack
 from trio_dynomite.storage.inverses import take_back
 from trio_dynomite.storage.patches import effects_of, stamp_of
-from trio_dynomite.storage.rewinds import Step
+from trio_dynomite.storage.rollback_log import Step
 from trio_dynomite.storage.sizes import is_divisible, weight_of_any
 
 if TYPE_CHECKING:
@@ -133,7 +133,7 @@ class CatchUp:
         if self._wants_whole or not is_divisible(self.key, record):
             return Lack(self.key, stamp)
         if not isinstance(body, Cells):
-            way = self._way_back = self.keyspace.store.rewinds.way_back(self.key, record[STAMP])
+            way = self._way_back = self.keyspace.store.rollback_log.way_back(self.key, record[STAMP])
             return Lack(self.key, stamp, body.kind, base=pack(way[-1][1]) if way else b"")
         reader, ranges = RangeReader(body), []
         while self._ranges and reader.work < CELLS_A_STEP:
@@ -179,9 +179,9 @@ class CatchUp:
 
     def _take_patches(self, head: Record, patches: list[bytes]) -> bool:
         store, before = self.keyspace.store, self._own()[STAMP]
-        if self._must_rewind(patches):
+        if self._must_roll_back(patches):
             store.on_record(self.key, self._own(), head)
-            self._rewind(self._own())
+            self._roll_back(self._own())
         for origin, effects in effects_of(store.slot_of(self.key), self.key, patches):
             store.apply(origin, effects)
         self.cost += sum(map(len, patches))
@@ -194,11 +194,11 @@ class CatchUp:
         return False
 
     def _may_apply(self, patches: list[bytes]) -> bool:
-        """Whether the store would take all of these after a rewind. It ignores those up to its GC horizon."""
+        """Whether the store would take all of these after a rollback. It ignores those up to its horizon."""
         store = self.keyspace.store
         return not self._way_back or stamp_of(patches[0]) > store.absent_at[store.slot_of(self.key)]
 
-    def _must_rewind(self, patches: list[bytes]) -> bool:
+    def _must_roll_back(self, patches: list[bytes]) -> bool:
         """Whether the patches lead from the earlier version to one that would replace this node's."""
         way, own = self._way_back, self._own()
         if not (way and patches and has_body(own) and not made(own) and own[STAMP] == way[0][0]):
@@ -206,7 +206,7 @@ class CatchUp:
         is_newer = stamp_of(patches[-1]) > own[STAMP]
         return is_newer and patches[0].startswith(pack(way[-1][1])) and self._may_apply(patches)
 
-    def _rewind(self, record: Record) -> None:
+    def _roll_back(self, record: Record) -> None:
         """Store `record` as it was before the steps, but with its expiry time."""
         store, stamp = self.keyspace.store, record[STAMP]
         slot = store.slot_of(self.key)

@@ -76,7 +76,7 @@ def why_incomplete(surveyor: Surveyor, key: bytes | None) -> str | None:
 
 def _are_others_committed(surveyor: Surveyor, own: ReplicaSet | None) -> bool:
     """Whether the replica sets beside a script's own have all acknowledged writes here, and none that may be
-    withdrawn. Its reply waits only for the replicas of its own."""
+    rolled back. Its reply waits only for the replicas of its own."""
     if own is not None and own.read_shortfall[Level.DC_QUORUM] and own.write_shortfall[Level.DC_QUORUM]:
         return True  # so it runs at DC_ONE
     others = [one for one in surveyor.table.replica_sets if one is not own and one.has_quorum_frames]

@@ -19,7 +19,7 @@ RACKS = 3
 
 @define(eq=False)
 class Doubt:
-    """Doubtful writes that are kept or withdrawn together."""
+    """Doubtful writes that are kept or rolled back together."""
 
     keys: dict[bytes, None]
     spans: Spans
@@ -31,7 +31,7 @@ class Doubt:
     until: int
     """The clock of the last write."""
     is_overruled: bool = False
-    """Whether a part was withdrawn already, so that the rest cannot be kept."""
+    """Whether a part was rolled back already, so that the rest cannot be kept."""
     author: int = 0
     """The id of the primary that made the writes, if this node has them as a replica."""
     is_one_queue: bool = False

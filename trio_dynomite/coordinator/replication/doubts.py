@@ -1,4 +1,4 @@
-"""Doubts: keep or withdraw, as a whole, the quorum writes that no majority has acknowledged.
+"""Doubts: keep or roll back, as a whole, the quorum writes that no majority has acknowledged.
 
 Their clients got `UNKNOWN`, and their records have not left this node (`uncommitted.py`). Another primary may
 have gone on without them, so merging them key by key could leave half a transaction. The node asks the other
@@ -9,28 +9,28 @@ replicas for their verdicts (`verdicts.py`):
 * If no other primary has written since, the node **keeps** the writes. It sends their records in one call,
   until a majority has them. A replica that accepts them refuses the frames of any primary that has not read
   them.
-* Otherwise it **withdraws** them. It forgets these records, without tombstones, and fetches them from a
+* Otherwise it **rolls them back**. It forgets these records, without tombstones, and fetches them from a
   replica that has copied the new primary, or from all replicas. It does the latter, too, if the verdicts
   differ and the writes could not be kept for a while. It then leaves out replicas that are in doubt
   themselves, if the others must have all committed writes.
 
 Meanwhile it is not ready as the primary of these keys. A key that it also wrote at `DC_ONE` is never
-withdrawn: that write was acknowledged. `tests/properties/test_failover_model.py` checks these rules.
+rolled back: that write was acknowledged. `tests/properties/test_failover_model.py` checks these rules.
 
-A node whose storage refuses writes could lose them after keeping them. So it withdraws them if all replicas
+A node whose storage refuses writes could lose them after keeping them. So it rolls them back if all replicas
 answer, and otherwise keeps them only with a majority of the others.
 
 After a change of the ring, the keys may have several replica sets and other replicas. The doubt is still
 decided once, by the former and the present replicas together. If all of them answer, the writes are
-withdrawn: that is safe with any primaries, and a replica that has the writes gives all of them back. While
+rolled back: that is safe with any primaries, and a replica that has the writes gives all of them back. While
 one is silent, they are kept only by a replica that is a majority with this node both before and after the
 change.
 
 With four racks or more, a replica can be in doubt about a **copy**: frames that its primary has not confirmed
 (`unconfirmed.py`), or an offer that it has accepted. It keeps them if their author confirms them after all,
 or if a majority has them. Otherwise, it offers them as the primary would. Some may be committed, so it
-withdraws them only with the records of replicas that must have those. Without such replicas, it keeps them if
-the later primaries have acknowledged nothing, or if all replicas answer. Otherwise it waits.
+rolls them back only with the records of replicas that must have those. Without such replicas, it keeps them
+if the later primaries have acknowledged nothing, or if all replicas answer. Otherwise it waits.
 
 A sync from another datacenter, or within a minority, does not wait for a doubt: it gets the other keys. A
 node that lacks its data asks again, and so does a primary before it writes with a majority.
@@ -49,7 +49,7 @@ from trio_dynomite.cluster.liveness.peer import Liveness
 from trio_dynomite.cluster.recovery.syncs import Syncs
 from trio_dynomite.cluster.replication.conflicts import Conflicts
 from trio_dynomite.coordinator.replication.doubt import RACKS, Doubt
-from trio_dynomite.coordinator.replication.withdrawal import Withdrawal
+from trio_dynomite.coordinator.replication.rollback import Rollback
 from trio_dynomite.coordinator.routing.joint_quorum import lacking_for_quorum
 from trio_dynomite.data.effect import FLUSH, Flat, selected, unpack_record
 from trio_dynomite.data.record import STAMP, VALUE, tombstone
@@ -131,7 +131,7 @@ class Doubts:
             self.roster.turn.soon(self.roster.coordinator.failover.synced)
 
     def spare(self, doubts: list[Doubt], keys: Collection[bytes]) -> None:
-        """Never withdraw these keys."""
+        """Never roll back these keys."""
         for doubt in doubts:
             size = len(doubt.keys)
             for key in keys:
@@ -141,9 +141,9 @@ class Doubts:
                 self._end(doubt)
 
     def overrule(self, doubt: Doubt, keys: list[bytes], records: Flat) -> None:
-        """Withdraw the part of a doubt of which a later primary has sent the records."""
+        """Roll back the part of a doubt of which a later primary has sent the records."""
         both = [key for key in keys if key in doubt.keys]
-        self._withdraw(doubt, both, [records])
+        self._roll_back(doubt, both, [records])
         doubt.is_overruled = self.has_changed = True
         self.spare([doubt], both)
 
@@ -404,15 +404,15 @@ class Doubts:
             self._end(doubt, "doubt.kept")
 
     def _fetch(self, doubt: Doubt, peers: list[Peer]) -> None:
-        """Withdraw the writes with the records of these peers, as long as their present links last."""
-        withdrawal, links = Withdrawal(doubt), {peer: peer.link for peer in peers}
+        """Roll back the writes with the records of these peers, as long as their present links last."""
+        rollback, links = Rollback(doubt), {peer: peer.link for peer in peers}
 
         def ask_for_parts() -> None:
-            withdrawal.revert_large(self.roster.keyspace)
+            rollback.roll_back_large(self.roster.keyspace)
             ask()
 
         def ask() -> None:
-            self._ask(doubt, peers, partial(send, *withdrawal.question()), fetched)
+            self._ask(doubt, peers, partial(send, *rollback.question()), fetched)
 
         def send(keys: list[bytes], lacks: tuple[Lack, ...], peer: Peer, answer: Reply) -> None:
             if peer.link is not None and peer.link is links[peer]:
@@ -423,12 +423,12 @@ class Doubts:
         def fetched(doubt: Doubt, answers: Answers) -> None:
             if len(answers) < len(peers) or not self._has_records(doubt, partial(fetched, doubt, answers)):
                 return
-            if not withdrawal.ends_with(answers.values()):
+            if not rollback.ends_with(answers.values()):
                 ask()
                 return
-            for revert in withdrawal.reverts.values():
-                revert.finish()
-            self._withdraw(doubt, withdrawal.wholes, [answer.effects for answer in answers.values()])
+            for delta_rollback in rollback.delta_rollbacks.values():
+                delta_rollback.finish()
+            self._roll_back(doubt, rollback.wholes, [answer.effects for answer in answers.values()])
             self._end(doubt, "doubt.withdrawn")
 
         if len(peers) > 1 or doubt.is_copy or doubt.rivals:
@@ -449,9 +449,9 @@ class Doubts:
         doubt.is_asking = not self.roster.store.when_here(list(doubt.keys), arrived)
         return not doubt.is_asking
 
-    def _withdraw(self, doubt: Doubt, keys: Iterable[bytes], copies: list[Flat]) -> None:
+    def _roll_back(self, doubt: Doubt, keys: Iterable[bytes], copies: list[Flat]) -> None:
         """Replace the records of these keys by the merge of other replicas' records."""
-        self.terms.withdrew(doubt)
+        self.terms.has_rolled_back(doubt)
         store, keyspace = self.roster.store, self.roster.keyspace
         slots = {key: store.slot_of(key) for key in keys}
         for key, slot in slots.items():
@@ -464,7 +464,7 @@ class Doubts:
             # With a lower horizon, old records would count as deleted, since they are unknown here now.
             self.roster.replica.merge_records(known, {slot: store.horizons[slot] for slot in slots.values()})
         self.syncs.start_over()  # these copies may lack later writes, which other replicas had sent
-        # A withdrawn count may exist elsewhere. Its sequence must not be given to another total.
+        # A rolled-back count may exist elsewhere. Its sequence must not be given to another total.
         keyspace.origin = keyspace.clock.next()
         store.count_as(keyspace.origin)
 

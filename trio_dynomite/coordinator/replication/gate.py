@@ -1,7 +1,7 @@
 """The gate through which batches and records leave a node.
 
 This one lets all of them pass. That is enough for a plain cache: it has no records by which a write could be
-withdrawn. `uncommitted.py` has the gate of all other nodes.
+rolled back. `uncommitted.py` has the gate of all other nodes.
 """
 
 from __future__ import annotations
@@ -56,7 +56,7 @@ class WriteGate:
 
     @property
     def in_doubt(self) -> Sequence[Doubt]:
-        """The writes that may have to be withdrawn."""
+        """The writes that may have to be rolled back."""
         return ()
 
     # Records

@@ -551,7 +551,7 @@ class Quorums:
 
     def confirm_list(self, terms: list[Term], then: Callable[[bool], None]) -> None:
         """Find out whether a list of keys is valid that this primary has made in these terms, one for each
-        replica set: no write in it can be withdrawn, and no other node was primary meanwhile."""
+        replica set: no write in it can be rolled back, and no other node was primary meanwhile."""
         left, are_valid = len(terms), True
 
         def confirmed(is_valid: bool) -> None:

@@ -56,8 +56,8 @@ class Terms:
     """Under a negative id is a clock at which it was certainly the primary, and no author of a late write."""
     _began: int = 0
     """A clock of this run that is not after `since` of any of its doubts; 0 until its first quorum write."""
-    _withdrawn: int = 0
-    """The clock of the last write that this node has made and withdrawn."""
+    _rolled_back: int = 0
+    """The clock of the last write that this node has made and rolled back."""
     _received: dict[ReplicaSet, tuple[int, int]] = field(factory=dict)
     """With four racks or more: the author and the clock of the last quorum frame or offer."""
     _followed: dict[ReplicaSet, tuple[Peer, int, int]] = field(factory=dict)
@@ -93,17 +93,17 @@ class Terms:
         """Note that this node has the writes of an author up to this clock."""
         self._received[replica_set] = author, clock
 
-    def withdrew(self, doubt: Doubt) -> None:
+    def has_rolled_back(self, doubt: Doubt) -> None:
         """Note that this node lacks the writes of a doubt now."""
         if not doubt.is_copy:
-            self._withdrawn = max(self._withdrawn, doubt.until)
+            self._rolled_back = max(self._rolled_back, doubt.until)
         for replica_set in doubt.replica_sets:
             self._received.pop(replica_set, None)
             self.acknowledged.pop((replica_set, doubt.author), None)
 
     def has_own_writes(self, since: int) -> bool:
         """Whether this node still has all quorum writes that it has made after this clock."""
-        return 0 < self._began <= since and self._withdrawn <= since
+        return 0 < self._began <= since and self._rolled_back <= since
 
     def has_writes(self, replica_set: ReplicaSet, author: int, since: int, until: int) -> bool:
         """Whether this node has an author's writes between these clocks, unless they are overruled."""

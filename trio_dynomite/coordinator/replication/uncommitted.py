@@ -127,7 +127,7 @@ class UncommittedWrites(WriteGate):
             if replica_set.is_in_doubt:
                 self.doubts.spare(self.doubts.on([replica_set]), batch.effects[2::FIELDS])
             return False
-        self.roster.store.rewinds.is_on = True  # a connection can raise its level
+        self.roster.store.rollback_log.is_on = True  # a connection can raise its level
         body = encode_effects(batch.origin or self.roster.node.id, batch.effects)
         pending = Pending(self, replica_set, batch, batch.effects, body, self._since(replica_set), spread)
         if len(replica_set.local_names) > RACKS:
@@ -212,8 +212,8 @@ class UncommittedWrites(WriteGate):
         self._hold(self.table.of_spans(call.spans), [], partial(answer, True), partial(answer, None))
 
     def spare(self, effects: Flat, acks: int) -> None:
-        """Never withdraw the keys of these writes at `DC_ONE`, which came before the uncommitted ones, unless
-        they are on a majority."""
+        """Never roll back the keys of these writes at `DC_ONE`, which came before the uncommitted ones,
+        unless they are on a majority."""
         # The ring may have changed since.
         for replica_set, group in self.table.by_replica_set(effects).items():
             if acks >= replica_set.others_needed:
@@ -237,7 +237,7 @@ class UncommittedWrites(WriteGate):
 
     @property
     def in_doubt(self) -> Sequence[Doubt]:
-        """The writes that may have to be withdrawn."""
+        """The writes that may have to be rolled back."""
         return self.doubts.open
 
     def primaries_changed(self) -> None:
@@ -312,7 +312,7 @@ class UncommittedWrites(WriteGate):
     def _beside(self, peer: Peer) -> dict[int, ReplicaSet]:
         """Return the replica sets of the other parts of a peer's slots, by their last positions.
 
-        The peer keeps copies of them, which would bring a withdrawn write back."""
+        The peer keeps copies of them, which would restore a write that was rolled back."""
         return {end: self.table.of_position(end) for end in parts_beside(self.table.ring, peer.name)}
 
     def _in_doubt(self, parts: dict[int, ReplicaSet]) -> set[bytes]:
@@ -380,7 +380,7 @@ class UncommittedWrites(WriteGate):
             doubts, terms, *more = decode_body(stored)
             if more and more[0]:
                 self.roster.own.flags &= _NOT_ONLY_QUORUMS
-            store.rewinds.load(more[1] if more[1:] else [])
+            store.rollback_log.load(more[1] if more[1:] else [])
             self.doubts.terms.load(terms)
             for packed in doubts:
                 self.doubts.add(Doubt.read(packed))
@@ -411,11 +411,11 @@ class UncommittedWrites(WriteGate):
         self.doubts.tick()
         self.unconfirmed.ask()
         self.doubts.has_changed |= self._has_stored_keys and not self._has_keys
-        rewinds = self.roster.store.rewinds
-        if self.roster.settings.writes_quorums and not rewinds.is_on:
-            rewinds.is_on = any([replica_set.has_quorum_frames for replica_set in self.table.replica_sets])
-        for key in list(rewinds.steps):
-            rewinds.keep_after(key, self._uncommitted_since(key))
+        rollback_log = self.roster.store.rollback_log
+        if self.roster.settings.writes_quorums and not rollback_log.is_on:
+            rollback_log.is_on = any([one.has_quorum_frames for one in self.table.replica_sets])
+        for key in list(rollback_log.steps):
+            rollback_log.keep_after(key, self._uncommitted_since(key))
 
     def _uncommitted_since(self, key: bytes) -> int | None:
         """Return a clock before the uncommitted and doubtful writes that a key may have."""
@@ -450,7 +450,7 @@ class UncommittedWrites(WriteGate):
                 doubt.is_one_queue = len(unsent) == 1 or not (unsent or queue[-1].batch.origin)
                 doubts.append(doubt)
         packed = [doubt.packed() for doubt in doubts]
-        steps = self.roster.store.rewinds.packed((doubt.keys, doubt.since) for doubt in doubts)
+        steps = self.roster.store.rollback_log.packed((doubt.keys, doubt.since) for doubt in doubts)
         return encode_body([packed, self.doubts.terms.packed(), self._has_written_alone, steps])
 
 

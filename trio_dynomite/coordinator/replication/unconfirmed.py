@@ -79,7 +79,7 @@ class UnconfirmedWrites:
         self._ask_if_due(replica_set)
 
     def spare(self, replica_set: ReplicaSet, keys: list[bytes]) -> None:
-        """Never withdraw these keys: the primary has written them at `DC_ONE`."""
+        """Never roll back these keys: the primary has written them at `DC_ONE`."""
         if each := self.open.get(replica_set):
             each[-1].spared.update([key for key in keys if any([key in frames.keys for frames in each])])
             self.has_changed = True

@@ -104,7 +104,7 @@ class ReplicaSet:
     others_needed: int = 0
     """How many replicas beside a primary are a majority."""
     is_in_doubt: bool = False
-    """Whether this node has writes that it may have to withdraw."""
+    """Whether this node has writes that it may have to roll back."""
     has_unconfirmed: bool = False
     """Whether it has a primary's writes that may not be committed (`replication/unconfirmed.py`)."""
     primary: Peer | None = None

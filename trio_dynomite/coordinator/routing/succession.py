@@ -39,7 +39,7 @@ class Succession:
         self.term, self._has_acted, self.ready_clock = self.term + 1, True, self._clock.last >> NODE_BITS
 
     def end_term(self) -> None:
-        """Let no reply rely on the present term: its writes may be withdrawn."""
+        """Let no reply rely on the present term: its writes may be rolled back."""
         self.term += 1
 
     def fence(self, view_number: int) -> None:

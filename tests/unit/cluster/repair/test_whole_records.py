@@ -22,24 +22,24 @@ def test_undo_steps_are_kept_from_the_start_if_writes_can_be_rolled_back(racks: 
         evolve(settings, consistency=evolve(settings.consistency, write=Level.DC_QUORUM)), 1
     )
     simulation.start()
-    assert {node.coordinator.store.rewinds.is_on for node in simulation.nodes.values()} == {racks == 3}
+    assert {node.coordinator.store.rollback_log.is_on for node in simulation.nodes.values()} == {racks == 3}
 
 
 def test_undo_steps_are_dropped_after_a_rollback() -> None:
     cluster = SimCluster.started()
     cluster.ask("a1", ["RPUSH", "k", *ELEMENTS])
-    rewinds = cluster._node("a1").coordinator.store.rewinds
+    rollback_log = cluster._node("a1").coordinator.store.rollback_log
     cluster.isolate("a1")
     cluster.connect("a1").send("LPOP k")
     cluster.wait(3.0)
-    assert rewinds.steps
+    assert rollback_log.steps
     cluster.ask("c1", "RPUSH k next")
 
     cluster.heal()
     cluster.wait(3.0)
 
     assert cluster.logged("doubt.withdrawn")
-    assert not rewinds.steps
+    assert not rollback_log.steps
 
 
 def test_a_list_is_sent_whole_if_its_patches_are_gone(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -1,11 +1,12 @@
-"""Reverts: withdraw the writes of a large collection by exchanging only what differs from a peer's record.
+"""Delta rollbacks: undo writes of a large collection by exchanging only what differs from a peer's record.
 
-A catch-up (`deltas.py`) adds what the peer has. A revert also removes what only this node has:
+A catch-up (`deltas.py`) adds what the peer has. A rollback also removes what only this node has:
 
-* A list or stream goes back to an earlier version (`storage/rewinds.py`), and takes the peer's patches since.
+* A list or stream goes back to an earlier version (`storage/rollback_log.py`), and takes the peer's patches
+  since.
 * A hash, set or sorted set searches for the ranges that differ, and takes the peer's cells there.
 
-Nothing changes before `finish`, so that all keys of a transaction are withdrawn in one turn.
+Nothing changes before `finish`, so that all keys of a transaction are rolled back in one turn.
 """
 
 from __future__ import annotations
@@ -26,11 +27,11 @@ from trio_dynomite.storage.sizes import is_divisible
 
 
 @define(eq=False)
-class SequenceRevert(CatchUp):
-    """The revert of a list or stream. It needs one answer."""
+class SequenceRollback(CatchUp):
+    """The rollback of a list or stream. It needs one answer."""
 
     until: int = 0
-    """The clock of the last write that is withdrawn."""
+    """The clock of the last write that is rolled back."""
     _own_stamp: int = 0
     _question: Lack = field(init=False)
     _answer: Delta = field(init=False)
@@ -65,19 +66,19 @@ class SequenceRevert(CatchUp):
         return self._may_apply(patches) and (pack(last) == head[STAMP] or self._is_later(last))
 
     def finish(self) -> None:
-        """Withdraw the writes."""
+        """Roll back the writes."""
         store, own = self.keyspace.store, self._own()
         if own is not ABSENT and not self._is_later(own[STAMP]):
             if self._answer.patches is None:
                 store.forget(store.slot_of(self.key), self.key)
             else:
-                self._rewind(with_expiry(own, 0, 0))
+                self._roll_back(with_expiry(own, 0, 0))
         self.take(self._answer)
 
 
 @define(eq=False)
-class CellsRevert(CatchUp):
-    """The revert of a hash, set or sorted set. It needs answers while it `is_searching`."""
+class CellsRollback(CatchUp):
+    """The rollback of a hash, set or sorted set. It needs answers while it `is_searching`."""
 
     _heads: set[tuple[int, str]] = field(factory=set)
     """The resets and types that the two records had during the search."""
@@ -112,12 +113,12 @@ class CellsRevert(CatchUp):
 
     @property
     def fits(self) -> bool:
-        """As in `SequenceRevert`."""
+        """As in `SequenceRollback`."""
         own = self._own()
         return isinstance(own[COUNTS], Cells) and self._heads == {_head_of(own)}
 
     def finish(self) -> None:
-        """Withdraw the writes."""
+        """Roll back the writes."""
         store, clock, own, theirs = self.keyspace.store, self.keyspace.clock, self._own(), self._cells
         assert theirs is not None
         slot, body = store.slot_of(self.key), own[COUNTS]
@@ -132,19 +133,19 @@ class CellsRevert(CatchUp):
         self._merge(theirs)
 
 
-Revert = SequenceRevert | CellsRevert
+DeltaRollback = SequenceRollback | CellsRollback
 
 
-def revert_of(keyspace: StoreKeyspace, key: bytes, until: int) -> Revert | None:
-    """Begin the revert of this node's writes up to a clock; None if the record is small."""
+def delta_rollback_of(keyspace: StoreKeyspace, key: bytes, until: int) -> DeltaRollback | None:
+    """Begin the rollback of this node's writes up to a clock; None if the record is small."""
     store = keyspace.store
     slot = store.slot_of(key)
     record, horizon = store.get(slot, key), store.horizons[slot]
     if not is_divisible(key, record):
         return None
     if isinstance(record[COUNTS], Cells):
-        return CellsRevert(keyspace, key, horizon)
-    return SequenceRevert(keyspace, key, horizon, until=until)
+        return CellsRollback(keyspace, key, horizon)
+    return SequenceRollback(keyspace, key, horizon, until=until)
 
 
 def _head_of(record: Record) -> tuple[int, str]:

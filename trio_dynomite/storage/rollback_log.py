@@ -1,13 +1,13 @@
-"""Rewinds: the inverses of a primary's uncommitted operations on large lists and streams.
+"""The rollback log: the inverses of a primary's uncommitted operations on large lists and streams.
 
 If another primary goes on without these operations, its patches build on an earlier version. The former
 primary goes back to that version, and so needs only the patches instead of the whole value.
 
 An operation has no inverse if it removes a consumer group or more than `_REMOVED_MAX` elements, or if it is
 the node's first quorum write in a cluster at `DC_ONE`. A restart keeps 32 KB of inverses. The whole value
-also moves if the withdrawn write has replaced it or let it expire, if the former primary must ask all
-replicas, as after a change of the ring, or if a replica withdraws its copy, with four racks or more. With
-Redis as storage, a node that withdraws a write of a stream sends the whole stream to its own server.
+also moves if the rolled-back write has replaced it or let it expire, if the former primary must ask all
+replicas, as after a change of the ring, or if a replica rolls back its copy, with four racks or more. With
+Redis as storage, a node that rolls back a write of a stream sends the whole stream to its own server.
 
 A former primary that keeps a write sends the whole value if it has restarted, or if the replica lacks the
 version before. It need not if its last write to those replicas had reached a majority, unless it starts from
@@ -38,12 +38,12 @@ _LONG = 1000
 
 
 @define(eq=False)
-class Rewinds:
+class RollbackLog:
     """The steps of one store."""
 
     patches: Patches
     is_on: bool = False
-    """Whether this node makes writes that can be withdrawn."""
+    """Whether this node makes writes that can be rolled back."""
     steps: dict[bytes, list[Step]] = field(factory=dict)
     """By key, in order."""
 

@@ -1,0 +1,65 @@
+"""A rollback: what a node in doubt asks other replicas for, until it can replace its records."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import TYPE_CHECKING
+
+from attrs import define, field
+
+from trio_dynomite.cluster.replication.delta_rollback import (
+    CellsRollback,
+    DeltaRollback,
+    SequenceRollback,
+    delta_rollback_of,
+)
+from trio_dynomite.coordinator.replication.doubt import Doubt
+from trio_dynomite.protocol.messages import Lack, Records
+
+if TYPE_CHECKING:
+    from trio_dynomite.storage.keyspace import StoreKeyspace
+
+
+@define(eq=False)
+class Rollback:
+    """One attempt to roll back the writes of a doubt. Their records must be in memory at each step."""
+
+    doubt: Doubt
+    delta_rollbacks: dict[bytes, DeltaRollback] = field(factory=dict)
+    """By key, those of large collections. Other keys get whole records."""
+    _is_last: bool = False
+
+    def roll_back_large(self, keyspace: StoreKeyspace) -> None:
+        """Ask only for parts of large collections. All answers must then come from one replica."""
+        each = [delta_rollback_of(keyspace, key, self.doubt.until) for key in self.doubt.keys]
+        self.delta_rollbacks = {one.key: one for one in each if one is not None}
+
+    @property
+    def wholes(self) -> list[bytes]:
+        """The keys that get whole records."""
+        return [key for key in self.doubt.keys if key not in self.delta_rollbacks]
+
+    def question(self) -> tuple[list[bytes], tuple[Lack, ...]]:
+        """Return what to fetch next. The searches come first, so that the other records are recent."""
+        delta_rollbacks = self.delta_rollbacks.values()
+        searches = [
+            one.lack() for one in delta_rollbacks if isinstance(one, CellsRollback) and one.is_searching
+        ]
+        self._is_last = not searches
+        if searches:
+            return [], tuple(searches)
+        return self.wholes, tuple(
+            [one.lack() for one in delta_rollbacks if isinstance(one, SequenceRollback)]
+        )
+
+    def ends_with(self, answers: Iterable[Records]) -> bool:
+        """Note the answers to the last question. Return whether the records can be replaced now."""
+        # Meanwhile, a write at DC_ONE may have spared a key.
+        self.delta_rollbacks = delta_rollbacks = {
+            key: one for key, one in self.delta_rollbacks.items() if key in self.doubt.keys
+        }
+        for delta in [delta for answer in answers for delta in answer.deltas if delta.key in delta_rollbacks]:
+            delta_rollbacks[delta.key].note(delta)
+        if self._is_last:
+            self.delta_rollbacks = {key: one for key, one in delta_rollbacks.items() if one.fits}
+        return self._is_last and len(self.delta_rollbacks) == len(delta_rollbacks)
