@@ -1,6 +1,6 @@
 """An exhaustive model of a failover: is every transaction whole or absent, in one serial order?
 
-It has the rules of `coordinator/replication/uncommitted.py`, `doubts.py` and `terms.py` on one replica set.
+It has the rules of `coordinator/replication/uncommitted.py`, `tails.py` and `terms.py` on one replica set.
 Every transaction reads and writes the same two keys. Any majority may elect any of its members at any time,
 and any frame or answer may be late or lost. A replaced primary may go on writing. The ring and lost data are
 left out, and the numbers of terms and writes stand for their timestamps.

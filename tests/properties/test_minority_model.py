@@ -1,6 +1,6 @@
 """A model of five racks: does a write of unknown outcome ever wipe an acknowledged one?
 
-It has the rules of `coordinator/replication/unconfirmed.py`, `doubts.py` and `verdicts.py` for one key. Any
+It has the rules of `coordinator/replication/unconfirmed.py`, `tails.py` and `verdicts.py` for one key. Any
 majority may elect any of its members at any time, and each primary writes once. Any frame or offer may be
 late or lost, and one node may lose its data. The answers of a majority arrive together. The ring, `DC_ONE`
 and copies that are kept for lack of a verdict are left out.
@@ -137,7 +137,7 @@ class Model:
             if node.follows != NONE:
                 yield from self.following(state, at, node.follows)
             if node.held != NONE:
-                yield from self.doubting(state.with_node(at, follows=NONE), at, node.held)
+                yield from self.with_tails(state.with_node(at, follows=NONE), at, node.held)
             if not state.has_lost_data and 0 < len(state.writes) < SIZE:
                 yield from self.restarts(state, at)
 
@@ -182,7 +182,7 @@ class Model:
             own = this_run if this_run >> number & 1 else own & ~this_run
         return any(term > number and not own >> other & 1 for other, term in enumerate(state.nodes[at].seen))
 
-    def doubting(self, state: State, at: int, number: int) -> Iterator[State]:
+    def with_tails(self, state: State, at: int, number: int) -> Iterator[State]:
         nodes, is_own = state.nodes, bool(state.nodes[at].wrote_in_this_run >> number & 1)
         others = [other for other in range(RACKS) if other != at]
         willing = [other for other in others if not self.is_overruled(state, other, number)]
@@ -206,7 +206,7 @@ class Model:
             yield state.with_node(at, has=records, held=NONE, received=NONE)
 
     def takes(self, state: State, source: int, at: int, number: int) -> bool:
-        """Whether a node's own doubt, if it has one, lets it accept an offer."""
+        """Whether a node's own uncommitted tail, if it has one, lets it accept an offer."""
         node = state.nodes[at]
         is_own = node.held != NONE and node.wrote_in_this_run >> node.held & 1
         if node.is_waiting:

@@ -202,7 +202,7 @@ def _way_out(
     refusing: set[str],
     is_whole: bool,
 ) -> tuple[str, str]:
-    """Advice and a command. `is_whole`: no replica says that it may lack writes, or doubts some."""
+    """Advice and a command. `is_whole`: no replica says that it may lack writes, or has some in doubt."""
     if stopped := [one["name"] for one in missing if one["liveness"] != "up" and one["name"] not in refusing]:
         start = f"Start {words.names(stopped, 'or')}."
     elif running := [node["name"] for node in missing]:

@@ -38,11 +38,11 @@ from trio_dynomite.coordinator.long_restores import LongRestores
 from trio_dynomite.coordinator.moves.moves import Moves
 from trio_dynomite.coordinator.peer_calls import PeerCalls
 from trio_dynomite.coordinator.replication.comparison import Comparing
-from trio_dynomite.coordinator.replication.doubts import Doubts
 from trio_dynomite.coordinator.replication.gate import WriteGate
 from trio_dynomite.coordinator.replication.quorum import Quorums
 from trio_dynomite.coordinator.replication.receiving import Receiver
 from trio_dynomite.coordinator.replication.sending import Sender
+from trio_dynomite.coordinator.replication.tails import UncommittedTails
 from trio_dynomite.coordinator.replication.terms import TERMS, Terms
 from trio_dynomite.coordinator.replication.uncommitted import UncommittedWrites
 from trio_dynomite.coordinator.replication.unconfirmed import UnconfirmedWrites
@@ -64,7 +64,7 @@ def assemble_engine(cluster: Cluster, deadlines: Deadlines, load: Load) -> Coord
     able = roster.store.capabilities
     uncommitted = _make_uncommitted(cluster, table, coordinator.common) if able.has_stamps else None
     coordinator.uncommitted = uncommitted or WriteGate(roster)
-    _add_writing(coordinator, uncommitted.doubts.terms.overrule if uncommitted else lambda replica_set: None)
+    _add_writing(coordinator, uncommitted.tails.terms.overrule if uncommitted else lambda replica_set: None)
     _add_requests(coordinator)
     _add_all_keys(coordinator)
     _add_changes(coordinator)
@@ -78,9 +78,9 @@ def _make_uncommitted(cluster: Cluster, table: RoutingTable, common: Common) -> 
     """Make what keeps a quorum write whole if its primary fails."""
     roster = cluster.roster
     terms = Terms(roster, cluster.syncs)
-    doubts = Doubts(roster, cluster.syncs, cluster.conflicts, table, terms)
-    uncommitted = UncommittedWrites(roster, table, doubts, UnconfirmedWrites(roster, doubts))
-    Verdicts(roster, table, terms, doubts, uncommitted.is_writing).listen()
+    tails = UncommittedTails(roster, cluster.syncs, cluster.conflicts, table, terms)
+    uncommitted = UncommittedWrites(roster, table, tails, UnconfirmedWrites(roster, tails))
+    Verdicts(roster, table, terms, tails, uncommitted.is_writing).listen()
     common.topics[TERMS] = Topic(terms.written, terms.merge)
     return uncommitted
 

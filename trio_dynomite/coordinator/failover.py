@@ -20,7 +20,7 @@ predecessor gets no more of them acknowledged.
 3. `b` syncs with `c` (`cluster/recovery/syncs.py`), whose answer says that it accepts `b`.
 4. `b` is ready (`ReplicaSet.check_ready`), and the parked requests run.
 
-A drain, a full disk and the return of `a` take the same steps. `replication/doubts.py` decides about the
+A drain, a full disk and the return of `a` take the same steps. `replication/tails.py` decides about the
 writes that `a` has left unacknowledged.
 """
 

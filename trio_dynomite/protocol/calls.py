@@ -505,7 +505,7 @@ class AskProgress(NodeCall):
     name, answer_form = b"progress", Progress
 
 
-# Doubts (`coordinator/replication/doubts.py`).
+# Uncommitted tails (`coordinator/replication/tails.py`).
 # These calls need `Ability.QUORUM_FRAMES`. A node that cannot tell yet answers None.
 
 
@@ -519,7 +519,7 @@ class Verdict(Fields):
     has_data: bool
     """The node has lost nothing that it has acknowledged."""
     is_in_doubt: bool
-    """The node has doubtful writes there, too."""
+    """The node has writes in doubt there, too."""
     has_writes: bool = False
     """The node has made or accepted these writes."""
     has_acknowledged: bool = False
@@ -532,7 +532,7 @@ class Verdict(Fields):
 
 
 class AskVerdict(NodeCall):
-    """Asks whether the doubtful writes can be kept. The fields are those of `Doubt`."""
+    """Asks whether the writes in doubt can be kept. The fields are those of `UncommittedTail`."""
 
     name, answer_form = b"verdict", Verdict
     spans: tuple[tuple[int, int], ...]
@@ -565,8 +565,8 @@ class CheckToken(NodeCall):
 
 
 class KeepWrites(NodeCall):
-    """Offers the writes of a doubt. The answer is True if they were merged, False if records are needed
-    instead of `effects`."""
+    """Offers the writes of an uncommitted tail. The answer is True if they were merged, False if records are
+    needed instead of `effects`."""
 
     name = b"keep"
     spans: tuple[tuple[int, int], ...]

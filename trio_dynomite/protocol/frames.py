@@ -59,7 +59,8 @@ class Ability(enum.IntEnum):
     numbers: operations on an `IntFlag` run in Python."""
 
     SHARDS = 4  # the node listens at its `shard_port`; no frame depends on it
-    QUORUM_FRAMES = 8192  # quorum frames, and the calls that end a doubt; all nodes of a cluster or none
+    # Quorum frames, and the calls that end an uncommitted tail; all nodes of a cluster or none.
+    QUORUM_FRAMES = 8192
     PARTS = 1 << 19  # the node compares a huge slot part by part
     # Groups with any commands on keys of one replica set, and groups of reads at any level.
     ANY_GROUPS = 1 << 20

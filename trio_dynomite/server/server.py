@@ -172,10 +172,10 @@ class Server:
         self.monitors = Monitors(self)
         tallies = self.statistics.tallies
         self.coordinator.executor.on_failed = lambda spec, text: tallies.failed(shown_as(spec.name), text)
-        self.coordinator.acknowledgements.on_primary_failed = self._doubt_writes
+        self.coordinator.acknowledgements.on_primary_failed = self._put_writes_in_doubt
         self.set_slow()
 
-    def _doubt_writes(self) -> None:
+    def _put_writes_in_doubt(self) -> None:
         self.catch_up()
         for session in self.sessions.values():
             session.unconfirmed.primary_failed(session.commands)

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from tests.sim.planted.planting import find
-from trio_dynomite.coordinator.replication.doubts import Doubts
+from trio_dynomite.coordinator.replication.tails import UncommittedTails
 from trio_dynomite.coordinator.replication.terms import Terms
 from trio_dynomite.coordinator.replication.uncommitted import UncommittedWrites
 from trio_dynomite.coordinator.replication.unconfirmed import UnconfirmedWrites
@@ -24,7 +24,7 @@ def guard_nothing(patch: pytest.MonkeyPatch) -> None:
 
 
 def keep_overruled_writes(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(Doubts, "_roll_back", lambda self, doubt, keys, copies: None)
+    patch.setattr(UncommittedTails, "_roll_back", lambda self, tail, keys, copies: None)
 
 
 def hold_no_records(patch: pytest.MonkeyPatch) -> None:
@@ -33,12 +33,12 @@ def hold_no_records(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(UncommittedWrites, "hold_page", lambda self, peer, page, send, again: send())
 
 
-def store_no_doubts(patch: pytest.MonkeyPatch) -> None:
+def store_no_tails(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(UncommittedWrites, "open", lambda self: None)
 
 
 def know_no_terms(patch: pytest.MonkeyPatch) -> None:
-    """Every doubtful write is kept."""
+    """Every write in doubt is kept."""
     patch.setattr(Terms, "_raise", lambda self, clocks, place, primary, clock: None)
     patch.setattr(Terms, "_copy", lambda self, replica_set, peer: None)
 
@@ -66,7 +66,7 @@ def count_on_a_base_of_ones_own(patch: pytest.MonkeyPatch) -> None:
         (guard_nothing, "Restarted", 6),
         (keep_overruled_writes, None, 5),
         (hold_no_records, None, 5),
-        (store_no_doubts, None, 6),
+        (store_no_tails, None, 6),
         (know_no_terms, None, 5),
         (leave_half_of_a_script, "Bank", 0),
         (count_on_a_base_of_ones_own, None, 4),

@@ -1,4 +1,4 @@
-"""A snapshot is of one moment, whatever happens to transactions and doubts between its frames."""
+"""A snapshot is of one moment, whatever happens to transactions and uncommitted tails between its frames."""
 
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -67,11 +67,11 @@ async def test_a_snapshot_records_a_failover_during_its_writing(tmp_path: Path) 
     first, second, third = cluster.names
     oldest = await saved(cluster, third, tmp_path)
     cluster.lose(first, TRANSFER)
-    doubtful = await saved(cluster, first, tmp_path)
+    in_doubt = await saved(cluster, first, tmp_path)
     newest = await saved(
         cluster, second, tmp_path, lambda: cluster.write(second, "SET {t}a 95; SET {t}c 105")
     )
-    restart_all(cluster, [doubtful, newest, oldest])
+    restart_all(cluster, [in_doubt, newest, oldest])
     assert cluster.held() == ROLLED_BACK
 
 

@@ -50,10 +50,12 @@ class Obstacles:
         replicas = [self.roster.peers[name] for name in sorted(part.replicas)]
         if any([peer.name in read and peer.is_serving and peer.has_all_data for peer in replicas]):
             return ""
-        if doubting := sorted(
+        if with_tails := sorted(
             name for name in withholding if self.detector.may_have_data(self.roster.peers[name])
         ):
-            return f"the nodes that have them wait for the outcome of writes in doubt ({', '.join(doubting)})"
+            return (
+                f"the nodes that have them wait for the outcome of writes in doubt ({', '.join(with_tails)})"
+            )
         if part.formers is not None:
             return self._why_not_taken_over(part, part.formers, read)
         return self._why_no_cold_start(part, replicas, read)

@@ -221,7 +221,7 @@ class Peer(Contact):
         return self.accepts(number) and not self.is_read_in_part
 
     def accepts(self, number: int) -> bool:
-        """Like `agrees`, but it may have kept its doubtful writes to itself."""
+        """Like `agrees`, but it may have kept its writes in doubt to itself."""
         return self.grants_lease and number in self.agreed and (self.synced or number in self.unchanged)
 
     def unsync(self, unchanged: Iterable[int] = ()) -> None:

@@ -29,7 +29,7 @@ from trio_dynomite.commands.spec import CommandSpec, Gather, Routing
 from trio_dynomite.coordinator.forwarding.forward import Forward
 from trio_dynomite.coordinator.locks.txn_coordinator import NOT_LOCKED
 from trio_dynomite.coordinator.multi_key import atomic
-from trio_dynomite.coordinator.replication.doubt import RACKS
+from trio_dynomite.coordinator.replication.tail import RACKS
 from trio_dynomite.coordinator.requests import primary_reads
 from trio_dynomite.coordinator.requests.announcements import of_script, refusal_after
 from trio_dynomite.coordinator.requests.internal_commands import (

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 from attrs import define, field
 
 from trio_dynomite.cluster.replication.batch import Batch
-from trio_dynomite.coordinator.replication.doubt import Doubt
+from trio_dynomite.coordinator.replication.tail import UncommittedTail
 from trio_dynomite.data.effect import Flat
 from trio_dynomite.protocol.messages import Gap, Slots
 
@@ -55,7 +55,7 @@ class WriteGate:
         return False
 
     @property
-    def in_doubt(self) -> Sequence[Doubt]:
+    def in_doubt(self) -> Sequence[UncommittedTail]:
         """The writes that may have to be rolled back."""
         return ()
 

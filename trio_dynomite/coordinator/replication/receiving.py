@@ -74,7 +74,7 @@ class Receiver:
         """A quorum frame of this primary is merged."""
         if self.unconfirmed is None:
             return
-        effects, guard, terms = sent.effects, sent.guard, self.unconfirmed.doubts.terms
+        effects, guard, terms = sent.effects, sent.guard, self.unconfirmed.tails.terms
         replica_sets, clock = self._replica_sets_of_frame(token, effects), newest_clock(effects)
         for replica_set in replica_sets:
             terms.accepted(replica_set, peer, token, clock)
@@ -93,5 +93,5 @@ class Receiver:
 
     def accepted_non_quorum(self, effects: Flat) -> None:
         """Another frame of a primary is merged."""
-        if effects and self.unconfirmed and (self.unconfirmed.open or self.unconfirmed.doubts.open):
+        if effects and self.unconfirmed and (self.unconfirmed.open or self.unconfirmed.tails.open):
             self.unconfirmed.spare(self.table.of_effects(effects), effects[2::FIELDS])

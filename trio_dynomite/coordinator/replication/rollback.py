@@ -13,7 +13,7 @@ from trio_dynomite.cluster.replication.delta_rollback import (
     SequenceRollback,
     delta_rollback_of,
 )
-from trio_dynomite.coordinator.replication.doubt import Doubt
+from trio_dynomite.coordinator.replication.tail import UncommittedTail
 from trio_dynomite.protocol.messages import Lack, Records
 
 if TYPE_CHECKING:
@@ -22,22 +22,22 @@ if TYPE_CHECKING:
 
 @define(eq=False)
 class Rollback:
-    """One attempt to roll back the writes of a doubt. Their records must be in memory at each step."""
+    """One attempt to roll back the writes of a tail. Their records must be in memory at each step."""
 
-    doubt: Doubt
+    tail: UncommittedTail
     delta_rollbacks: dict[bytes, DeltaRollback] = field(factory=dict)
     """By key, those of large collections. Other keys get whole records."""
     _is_last: bool = False
 
     def roll_back_large(self, keyspace: StoreKeyspace) -> None:
         """Ask only for parts of large collections. All answers must then come from one replica."""
-        each = [delta_rollback_of(keyspace, key, self.doubt.until) for key in self.doubt.keys]
+        each = [delta_rollback_of(keyspace, key, self.tail.until) for key in self.tail.keys]
         self.delta_rollbacks = {one.key: one for one in each if one is not None}
 
     @property
     def wholes(self) -> list[bytes]:
         """The keys that get whole records."""
-        return [key for key in self.doubt.keys if key not in self.delta_rollbacks]
+        return [key for key in self.tail.keys if key not in self.delta_rollbacks]
 
     def question(self) -> tuple[list[bytes], tuple[Lack, ...]]:
         """Return what to fetch next. The searches come first, so that the other records are recent."""
@@ -56,7 +56,7 @@ class Rollback:
         """Note the answers to the last question. Return whether the records can be replaced now."""
         # Meanwhile, a write at DC_ONE may have spared a key.
         self.delta_rollbacks = delta_rollbacks = {
-            key: one for key, one in self.delta_rollbacks.items() if key in self.doubt.keys
+            key: one for key, one in self.delta_rollbacks.items() if key in self.tail.keys
         }
         for delta in [delta for answer in answers for delta in answer.deltas if delta.key in delta_rollbacks]:
             delta_rollbacks[delta.key].note(delta)

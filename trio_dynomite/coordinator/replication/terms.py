@@ -1,11 +1,11 @@
-"""What a replica remembers of primaries' terms, so that it can judge a former primary's doubt (`doubts.py`).
+"""What a replica remembers of primaries' terms, so that it can judge a former primary's tail (`tails.py`).
 
 For each part of the ring and each primary of this datacenter, it has two clocks: that of the last quorum
 write, and that up to which it has copied the primary's records. Both are stored with the data. The first also
 goes to every peer that connects, so a replica that has lost its data knows it again.
 
 With four racks or more, it also knows when the primary began to write in its last run: a primary that has
-lost its data has no doubt about its earlier writes, but a replica may have (`unconfirmed.py`).
+lost its data has no uncommitted tail of its earlier writes, but a replica may have (`unconfirmed.py`).
 
 The parts are spans, so the clocks stay true when the ring changes.
 
@@ -28,7 +28,7 @@ from trio_dynomite.topology.spans import Spans, are_covered, common, union
 if TYPE_CHECKING:
     from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.cluster.roster import Roster
-    from trio_dynomite.coordinator.replication.doubt import Doubt
+    from trio_dynomite.coordinator.replication.tail import UncommittedTail
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
 TERMS = b"terms"
@@ -55,7 +55,7 @@ class Terms:
     _copied: Clocks = field(factory=dict)
     """Under a negative id is a clock at which it was certainly the primary, and no author of a late write."""
     _began: int = 0
-    """A clock of this run that is not after `since` of any of its doubts; 0 until its first quorum write."""
+    """A clock of this run that is not after `since` of any of its tails; 0 until its first quorum write."""
     _rolled_back: int = 0
     """The clock of the last write that this node has made and rolled back."""
     _received: dict[ReplicaSet, tuple[int, int]] = field(factory=dict)
@@ -93,13 +93,13 @@ class Terms:
         """Note that this node has the writes of an author up to this clock."""
         self._received[replica_set] = author, clock
 
-    def has_rolled_back(self, doubt: Doubt) -> None:
-        """Note that this node lacks the writes of a doubt now."""
-        if not doubt.is_copy:
-            self._rolled_back = max(self._rolled_back, doubt.until)
-        for replica_set in doubt.replica_sets:
+    def has_rolled_back(self, tail: UncommittedTail) -> None:
+        """Note that this node lacks the writes of an uncommitted tail now."""
+        if not tail.is_copy:
+            self._rolled_back = max(self._rolled_back, tail.until)
+        for replica_set in tail.replica_sets:
             self._received.pop(replica_set, None)
-            self.acknowledged.pop((replica_set, doubt.author), None)
+            self.acknowledged.pop((replica_set, tail.author), None)
 
     def has_own_writes(self, since: int) -> bool:
         """Whether this node still has all quorum writes that it has made after this clock."""
@@ -118,7 +118,7 @@ class Terms:
             self._raise(clocks, replica_set.spans, self.roster.node.id, clock)
 
     def kept_late(self, replica_set: ReplicaSet, author: int) -> None:
-        """Note that a doubtful write was kept. It overrules all writes of primaries that do not know it yet.
+        """Note that a write in doubt was kept. It overrules all writes of primaries that do not know it yet.
 
         These may go on until their lease ends."""
         self._raise(self._written, replica_set.spans, author, self._now() + self.lease)
@@ -130,7 +130,7 @@ class Terms:
         return int(self.roster.settings.lease_s * 1000) << COUNTER_BITS
 
     def overrule(self, replica_set: ReplicaSet) -> None:
-        """Let all replicas refuse the doubtful writes of former primaries, as after a quorum write."""
+        """Let all replicas refuse the writes in doubt of former primaries, as after a quorum write."""
         self._raise(self._written, replica_set.spans, self.roster.node.id, self._now())
         self.has_changed = True
         self.roster.broadcasts.send_each(self.roster.neighbours.chosen, Share(TERMS, self.written()))

@@ -5,8 +5,8 @@ replicas that accept this node as primary, and a replica that follows another pr
 **committed** when a majority has acknowledged it. Only then it goes to the other replicas and datacenters.
 
 Hints, syncs and repairs send single records, which could be half a transaction. So what they have read while
-a batch was uncommitted waits here, too. If the batch does not commit, its writes are in doubt (`doubts.py`).
-The keys of uncommitted writes are stored with the data, so the doubt also survives a crash.
+a batch was uncommitted waits here, too. If the batch does not commit, its writes are in doubt (`tails.py`).
+The keys of uncommitted writes are stored with the data, so the uncommitted tail also survives a crash.
 
 With one or two racks, no primary can reach a quorum without this node, and there are no quorum frames.
 """
@@ -23,8 +23,8 @@ from attrs import define, field
 from trio_dynomite.cluster.links.frame_queue import keys_of
 from trio_dynomite.cluster.links.packed import encode_effects
 from trio_dynomite.cluster.replication.batch import Batch, non_quorum_keys, quorum_keys
-from trio_dynomite.coordinator.replication.doubt import RACKS, Doubt
 from trio_dynomite.coordinator.replication.gate import Act, WriteGate
+from trio_dynomite.coordinator.replication.tail import RACKS, UncommittedTail
 from trio_dynomite.data.effect import FIELDS, Flat, newest_clock, selected
 from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.calls import AwaitCommits, Confirm
@@ -37,7 +37,7 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.links.broadcast import Reply
     from trio_dynomite.cluster.links.link import Link
     from trio_dynomite.cluster.liveness.peer import Peer
-    from trio_dynomite.coordinator.replication.doubts import Doubts
+    from trio_dynomite.coordinator.replication.tails import UncommittedTails
     from trio_dynomite.coordinator.replication.unconfirmed import UnconfirmedWrites
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
     from trio_dynomite.coordinator.routing.table import RoutingTable
@@ -55,7 +55,7 @@ class Pending:
     effects: Flat
     body: bytes
     since: int
-    """As in `Doubt`."""
+    """As in `UncommittedTail`."""
     spread: Callable[[Pending], None]
     """Sends it to the replicas that are not in `sent`."""
     guard: bytes = b""
@@ -96,7 +96,7 @@ class UncommittedWrites(WriteGate):
     """The uncommitted writes of one node."""
 
     table: RoutingTable
-    doubts: Doubts
+    tails: UncommittedTails
     unconfirmed: UnconfirmedWrites
     _pending: dict[ReplicaSet, deque[Pending]] = field(factory=dict)
     """In order. The first one of a replica set has quorum writes."""
@@ -120,18 +120,18 @@ class UncommittedWrites(WriteGate):
         """Send a batch to the agreeing replicas; `spread` serves the rest. False: it is no quorum frame."""
         # A majority has the commit log's effects already.
         if not (self._has_written_alone or batch.is_all_quorum or batch.origin):
-            self._has_written_alone = self.doubts.has_changed = True
+            self._has_written_alone = self.tails.has_changed = True
             self.roster.own.flags &= _NOT_ONLY_QUORUMS
         queue = self._pending.get(replica_set)
         if queue is None and not (batch.quorum_writes and replica_set.has_quorum_frames):
             if replica_set.is_in_doubt:
-                self.doubts.spare(self.doubts.on([replica_set]), batch.effects[2::FIELDS])
+                self.tails.spare(self.tails.on([replica_set]), batch.effects[2::FIELDS])
             return False
         self.roster.store.rollback_log.is_on = True  # a connection can raise its level
         body = encode_effects(batch.origin or self.roster.node.id, batch.effects)
         pending = Pending(self, replica_set, batch, batch.effects, body, self._since(replica_set), spread)
         if len(replica_set.local_names) > RACKS:
-            began = self.doubts.terms.writing(replica_set, newest_clock(batch.effects))
+            began = self.tails.terms.writing(replica_set, newest_clock(batch.effects))
             pending.guard = Guard(began, batch.quorum_writes).encoded()
         self._pending.setdefault(replica_set, deque()).append(pending)
         # With one replica, this node is a majority only for what it has stored.
@@ -146,7 +146,7 @@ class UncommittedWrites(WriteGate):
         return True
 
     def _since(self, replica_set: ReplicaSet) -> int:
-        return max(replica_set.succession.ready_clock, self.doubts.terms.last_committed(replica_set))
+        return max(replica_set.succession.ready_clock, self.tails.terms.last_committed(replica_set))
 
     def _first_since(self, replica_set: ReplicaSet) -> int:
         """Return a clock before all uncommitted writes of a replica set."""
@@ -176,7 +176,7 @@ class UncommittedWrites(WriteGate):
         queue = self._pending.get(replica_set)
         if queue is None or last not in queue:
             return
-        self.doubts.terms.committed(replica_set, newest_clock(last.effects))
+        self.tails.terms.committed(replica_set, newest_clock(last.effects))
         is_past = False
         while queue and not (is_past and queue[0].batch.quorum_writes):
             pending = queue.popleft()
@@ -186,15 +186,17 @@ class UncommittedWrites(WriteGate):
             del self._pending[replica_set]
 
     def failed(self, one: Pending) -> None:
-        """Doubt all uncommitted writes of a replica set: each may build on the others."""
+        """Put a replica set's uncommitted writes in doubt: each may build on the others."""
         if one not in self._pending.get(one.replica_set, ()):
             return
         queue = self._pending.pop(one.replica_set)
-        doubt = Doubt.on(one.replica_set, _doubtful(queue), queue[0].since, newest_clock(queue[-1].effects))
-        doubt.effects = [pending.effects for pending in queue]
+        tail = UncommittedTail.on(
+            one.replica_set, _in_doubt(queue), queue[0].since, newest_clock(queue[-1].effects)
+        )
+        tail.effects = [pending.effects for pending in queue]
         # A transaction coordinator's clocks are in no order with these.
-        doubt.is_one_queue = not queue[-1].batch.origin
-        self.doubts.add(doubt)
+        tail.is_one_queue = not queue[-1].batch.origin
+        self.tails.add(tail)
         for pending in queue:
             self.hint(pending.effects)
             pending.batch.expire()
@@ -202,8 +204,8 @@ class UncommittedWrites(WriteGate):
     def _on_confirm(self, acceptor: Acceptor, call: Confirm, answer: Reply) -> None:
         replica_sets = self.table.of_spans(call.spans)
         # After a change of the ring, its replica sets also have copies of other primaries' writes.
-        is_in_doubt = any([not doubt.is_copy for doubt in self.doubts.on(replica_sets)])
-        if is_in_doubt or not self.doubts.terms.has_own_writes(call.since):
+        is_in_doubt = any([not tail.is_copy for tail in self.tails.on(replica_sets)])
+        if is_in_doubt or not self.tails.terms.has_own_writes(call.since):
             answer(None)
         else:
             self._hold(replica_sets, [], partial(answer, True), partial(answer, None))
@@ -221,7 +223,7 @@ class UncommittedWrites(WriteGate):
             if queue := self._pending.get(replica_set):
                 queue[-1].spared += tuple(group[2::FIELDS])
             if replica_set.is_in_doubt:
-                self.doubts.spare(self.doubts.on([replica_set]), group[2::FIELDS])
+                self.tails.spare(self.tails.on([replica_set]), group[2::FIELDS])
 
     def hint(self, effects: Flat) -> None:
         """Keep hints for all replicas that the keys of these effects have now."""
@@ -236,9 +238,9 @@ class UncommittedWrites(WriteGate):
         peer.hints.append(self.roster.node.id, effects)
 
     @property
-    def in_doubt(self) -> Sequence[Doubt]:
+    def in_doubt(self) -> Sequence[UncommittedTail]:
         """The writes that may have to be rolled back."""
-        return self.doubts.open
+        return self.tails.open
 
     def primaries_changed(self) -> None:
         """Find out what has become of the last writes of the former primaries."""
@@ -246,7 +248,7 @@ class UncommittedWrites(WriteGate):
 
     def ring_changed(self) -> None:
         """Move the writes whose outcome is open to their new replica sets."""
-        self.doubts.ring_changed()
+        self.tails.ring_changed()
         self.unconfirmed.ring_changed()
 
     # Records
@@ -269,8 +271,8 @@ class UncommittedWrites(WriteGate):
     def hold_keys(self, keys: Sequence[bytes], send: Act, again: Act) -> None:
         """Call `send` when the present records of these keys may leave, or `again` if they must be read
         anew."""
-        if any([not doubt.keys.keys().isdisjoint(keys) for doubt in self.doubts.open]):
-            self.doubts.when_ended(again)
+        if any([not tail.keys.keys().isdisjoint(keys) for tail in self.tails.open]):
+            self.tails.when_ended(again)
         else:
             self._hold(self.table.of_keys(keys), self.unconfirmed.of_keys(keys), send, again)
 
@@ -281,17 +283,18 @@ class UncommittedWrites(WriteGate):
     def hold_page(self, peer: Peer, page: Slots, send: Act, again: Act) -> None:
         """Like `hold_keys`, for a page of a sync.
 
-        A replica of this datacenter may become primary by it, so it waits for the end of a doubt. That may
-        take long, so other datacenters and a minority go without the doubtful keys, and the page names their
-        slots. So does a node that holds only another part of a divided slot, or none of these keys."""
+        A replica of this datacenter may become primary by it, so it waits for the end of an uncommitted tail.
+        That may take long, so other datacenters and a minority go without the keys in doubt, and the page
+        names their slots. So does a node that holds only another part of a divided slot, or none of these
+        keys."""
         replica_sets, beside = self._shared(peer), self._beside(peer)
-        if doubts := self.doubts.on(replica_sets):
+        if tails := self.tails.on(replica_sets):
             is_near = not self.roster.is_far(peer)
-            its_own = self.doubts.on([one for one in replica_sets if _may_hold(peer, one)])
-            if is_near and its_own and not self.doubts.may_be_left_out(its_own):
-                self.doubts.when_ended(again)
+            its_own = self.tails.on([one for one in replica_sets if _may_hold(peer, one)])
+            if is_near and its_own and not self.tails.may_be_left_out(its_own):
+                self.tails.when_ended(again)
                 return
-        if keys := {key for doubt in doubts for key in doubt.keys} | self._in_doubt(beside):
+        if keys := {key for tail in tails for key in tail.keys} | self._in_doubt(beside):
             page.effects = selected(page.effects, lambda one: one[2] not in keys)
             page.withheld = tuple(sorted(set(map(self.roster.store.slot_of, keys))))
         self._hold_all(list(dict.fromkeys([*replica_sets, *beside.values()])), send, again)
@@ -316,10 +319,10 @@ class UncommittedWrites(WriteGate):
         return {end: self.table.of_position(end) for end in parts_beside(self.table.ring, peer.name)}
 
     def _in_doubt(self, parts: dict[int, ReplicaSet]) -> set[bytes]:
-        """Return the doubtful keys in the slots of these parts."""
+        """Return the keys in doubt in the slots of these parts."""
         slots = set(map(self.table.ring.partitioner.slot_of_position, parts))
-        doubts, slot_of = self.doubts.on(parts.values()), self.roster.store.slot_of
-        return {key for doubt in doubts for key in doubt.keys if slot_of(key) in slots}
+        tails, slot_of = self.tails.on(parts.values()), self.roster.store.slot_of
+        return {key for tail in tails for key in tail.keys if slot_of(key) in slots}
 
     def _hold_all(self, replica_sets: list[ReplicaSet], send: Act, again: Act) -> None:
         self._hold(replica_sets, [one for one in replica_sets if one.has_unconfirmed], send, again)
@@ -377,40 +380,41 @@ class UncommittedWrites(WriteGate):
             return
         store, self._is_open = self.roster.store, True
         if stored := store.metadata.uncommitted():
-            doubts, terms, *more = decode_body(stored)
+            tails, terms, *more = decode_body(stored)
             if more and more[0]:
                 self.roster.own.flags &= _NOT_ONLY_QUORUMS
             store.rollback_log.load(more[1] if more[1:] else [])
-            self.doubts.terms.load(terms)
-            for packed in doubts:
-                self.doubts.add(Doubt.read(packed))
+            self.tails.terms.load(terms)
+            for packed in tails:
+                self.tails.add(UncommittedTail.read(packed))
         store.metadata.uncommitted = self._packed
 
     def end_turn(self) -> None:
         """Store the changes with the records of this turn."""
-        doubts = self.doubts
+        tails = self.tails
         unsent = [(one.batch, len(one.batch.effects)) for one in self._pending if one.batch.effects]
         # A write at DC_ONE may spare a key that is stored. A batch that only waits is no change: each
         # commit to a server makes the hub end the turn once more.
         if self._has_stored_keys and unsent and unsent != self._unsent:
             self.has_changed = True
         self._unsent = unsent
-        # It may stop before the next tick. The next run would doubt committed writes, and fetch whole values.
+        # It may stop before the next tick. The next run would put committed writes in doubt, and fetch whole
+        # values.
         if self._has_stored_keys and not self._has_keys and self.roster.own.state is NodeState.STANDBY:
-            doubts.has_changed = True
+            tails.has_changed = True
         if self.unconfirmed.has_changed:
             self.has_changed, self.unconfirmed.has_changed = True, False
-        if (self.has_changed or doubts.has_changed or doubts.terms.has_changed) and self._is_open:
+        if (self.has_changed or tails.has_changed or tails.terms.has_changed) and self._is_open:
             self._has_stored_keys = self.has_changed or self._has_keys
-            self.has_changed = doubts.has_changed = doubts.terms.has_changed = False
+            self.has_changed = tails.has_changed = tails.terms.has_changed = False
             self.roster.store.metadata.keep_uncommitted()
 
     def tick(self) -> None:
         """Do the periodic work. Keys that are committed by now are removed from storage."""
-        self.doubts.terms.tick()
-        self.doubts.tick()
+        self.tails.terms.tick()
+        self.tails.tick()
         self.unconfirmed.ask()
-        self.doubts.has_changed |= self._has_stored_keys and not self._has_keys
+        self.tails.has_changed |= self._has_stored_keys and not self._has_keys
         rollback_log = self.roster.store.rollback_log
         if self.roster.settings.writes_quorums and not rollback_log.is_on:
             rollback_log.is_on = any([one.has_quorum_frames for one in self.table.replica_sets])
@@ -418,9 +422,9 @@ class UncommittedWrites(WriteGate):
             rollback_log.keep_after(key, self._uncommitted_since(key))
 
     def _uncommitted_since(self, key: bytes) -> int | None:
-        """Return a clock before the uncommitted and doubtful writes that a key may have."""
+        """Return a clock before the writes, uncommitted or in doubt, that a key may have."""
         replica_set = self.table.of_key(key)
-        clocks = [doubt.since for doubt in self.doubts.open if key in doubt.keys]
+        clocks = [tail.since for tail in self.tails.open if key in tail.keys]
         if self.is_writing(replica_set):
             clocks.append(self._first_since(replica_set))
         return min(clocks, default=None)
@@ -428,14 +432,14 @@ class UncommittedWrites(WriteGate):
     @property
     def is_busy(self) -> bool:
         """Whether a tick may have work."""
-        return self.doubts.is_busy or bool(self.unconfirmed.open)
+        return self.tails.is_busy or bool(self.unconfirmed.open)
 
     @property
     def _has_keys(self) -> bool:
         return bool(self._pending or self.unconfirmed.open)
 
     def _packed(self) -> bytes:
-        doubts = [*self.doubts.open, *self.unconfirmed.as_doubts()]
+        tails = [*self.tails.open, *self.unconfirmed.as_tails()]
         for replica_set in dict.fromkeys([*self._pending, *self.table.replica_sets]):
             queue = self._pending.get(replica_set, deque())
             unsent = [
@@ -446,12 +450,14 @@ class UncommittedWrites(WriteGate):
             if queue or unsent:
                 since = self._first_since(replica_set)
                 last = [one.effects for one in unsent] or [queue[-1].effects]
-                doubt = Doubt.on(replica_set, _doubtful(queue, unsent), since, max(map(newest_clock, last)))
-                doubt.is_one_queue = len(unsent) == 1 or not (unsent or queue[-1].batch.origin)
-                doubts.append(doubt)
-        packed = [doubt.packed() for doubt in doubts]
-        steps = self.roster.store.rollback_log.packed((doubt.keys, doubt.since) for doubt in doubts)
-        return encode_body([packed, self.doubts.terms.packed(), self._has_written_alone, steps])
+                tail = UncommittedTail.on(
+                    replica_set, _in_doubt(queue, unsent), since, max(map(newest_clock, last))
+                )
+                tail.is_one_queue = len(unsent) == 1 or not (unsent or queue[-1].batch.origin)
+                tails.append(tail)
+        packed = [tail.packed() for tail in tails]
+        steps = self.roster.store.rollback_log.packed((tail.keys, tail.since) for tail in tails)
+        return encode_body([packed, self.tails.terms.packed(), self._has_written_alone, steps])
 
 
 def _may_hold(peer: Peer, replica_set: ReplicaSet) -> bool:
@@ -467,7 +473,7 @@ def _agrees(peer: Peer, replica_set: ReplicaSet) -> bool:
     )
 
 
-def _doubtful(sent: Sequence[Pending], unsent: Sequence[Batch] = ()) -> list[bytes]:
+def _in_doubt(sent: Sequence[Pending], unsent: Sequence[Batch] = ()) -> list[bytes]:
     """Return the keys that only quorum writes have changed."""
     quorum_writes: dict[bytes, None] = {}
     spared = {key for one in sent for key in one.spared}

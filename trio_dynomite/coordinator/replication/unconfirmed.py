@@ -3,7 +3,7 @@
 With three racks, a frame that one replica has accepted is on a majority. With more, a new primary may never
 have seen it, and an old `SET` would wipe later increments. So the replica asks the primary to **confirm** its
 frames: with the next tick, or as soon as somebody wants these records. If the primary is gone, or does not
-confirm them, they are in doubt here, too (`doubts.py`), except for keys that were also written at `DC_ONE`.
+confirm them, they are in doubt here, too (`tails.py`), except for keys that were also written at `DC_ONE`.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
-from trio_dynomite.coordinator.replication.doubt import Doubt
+from trio_dynomite.coordinator.replication.tail import UncommittedTail
 from trio_dynomite.data.effect import Flat, keys_in
 from trio_dynomite.protocol.calls import Confirm
 
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.cluster.replication.batch import Waiter
     from trio_dynomite.cluster.roster import Roster
-    from trio_dynomite.coordinator.replication.doubts import Doubts
+    from trio_dynomite.coordinator.replication.tails import UncommittedTails
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
 _KEYS_MAX = 64
@@ -36,7 +36,7 @@ class Frames:
 
     primary: Peer
     since: int
-    """As in `Doubt`."""
+    """As in `UncommittedTail`."""
     until: int = 0
     keys: dict[bytes, None] = field(factory=dict)
     spared: set[bytes] = field(factory=set)
@@ -56,7 +56,7 @@ class UnconfirmedWrites:
     """The unconfirmed writes of one replica."""
 
     roster: Roster
-    doubts: Doubts
+    tails: UncommittedTails
     open: dict[ReplicaSet, list[Frames]] = field(factory=dict)
     """For each replica set, those that the primary was asked about, and those that came later."""
     has_changed: bool = False
@@ -75,7 +75,7 @@ class UnconfirmedWrites:
         frames.spared.update(spared)
         frames.effects.append(effects)
         replica_set.has_unconfirmed = self.has_changed = True
-        self.doubts.terms.received(replica_set, primary.node.id, clock)
+        self.tails.terms.received(replica_set, primary.node.id, clock)
         self._ask_if_due(replica_set)
 
     def spare(self, replica_set: ReplicaSet, keys: list[bytes]) -> None:
@@ -83,7 +83,7 @@ class UnconfirmedWrites:
         if each := self.open.get(replica_set):
             each[-1].spared.update([key for key in keys if any([key in frames.keys for frames in each])])
             self.has_changed = True
-        self.doubts.spare([doubt for doubt in self.doubts.on([replica_set]) if doubt.is_copy], keys)
+        self.tails.spare([tail for tail in self.tails.on([replica_set]) if tail.is_copy], keys)
 
     def of_keys(self, keys: Collection[bytes]) -> list[ReplicaSet]:
         """Return the replica sets on which some of these keys have unconfirmed writes."""
@@ -98,18 +98,20 @@ class UnconfirmedWrites:
         self.open[replica_set][-1].waiting.append(waiter)
         self._ask(replica_set)
 
-    def as_doubts(self) -> Iterator[Doubt]:
+    def as_tails(self) -> Iterator[UncommittedTail]:
         """Iterate over what would be in doubt after a crash."""
         for replica_set in self.open:
-            yield from self._doubts_of(replica_set)
+            yield from self._tails_of(replica_set)
 
-    def _doubts_of(self, replica_set: ReplicaSet) -> Iterator[Doubt]:
+    def _tails_of(self, replica_set: ReplicaSet) -> Iterator[UncommittedTail]:
         spared = {key for frames in self.open[replica_set] for key in frames.spared}
         for frames in self.open[replica_set]:
             if keys := [key for key in frames.keys if key not in spared] if spared else frames.keys:
-                doubt = Doubt.on(replica_set, keys, frames.since, frames.until, frames.primary.node.id)
-                doubt.effects = frames.effects
-                yield doubt
+                tail = UncommittedTail.on(
+                    replica_set, keys, frames.since, frames.until, frames.primary.node.id
+                )
+                tail.effects = frames.effects
+                yield tail
 
     def ask(self) -> None:
         """Ask the primaries to confirm their frames."""
@@ -119,7 +121,7 @@ class UnconfirmedWrites:
     def ring_changed(self) -> None:
         """Put the frames of ended replica sets in doubt: only that can stop the primary of a new one."""
         for replica_set in [replica_set for replica_set in self.open if replica_set.is_retired]:
-            self._doubt(replica_set)
+            self._put_in_doubt(replica_set)
 
     def _ask_if_due(self, replica_set: ReplicaSet) -> None:
         last = self.open[replica_set][-1]
@@ -140,8 +142,8 @@ class UnconfirmedWrites:
         if frames not in each:
             return
         if is_committed is not True:
-            self.doubts.fence([replica_set])  # its next frames may be of a later term
-            self._doubt(replica_set)
+            self.tails.fence([replica_set])  # its next frames may be of a later term
+            self._put_in_doubt(replica_set)
             return
         each.remove(frames)
         if not each:
@@ -151,10 +153,10 @@ class UnconfirmedWrites:
         for waiter in frames.waiting:
             waiter.done(b"")
 
-    def _doubt(self, replica_set: ReplicaSet) -> None:
+    def _put_in_doubt(self, replica_set: ReplicaSet) -> None:
         each = self.open[replica_set]
-        for doubt in self._doubts_of(replica_set):
-            self.doubts.add(doubt)
+        for tail in self._tails_of(replica_set):
+            self.tails.add(tail)
         self._close(replica_set)
         for frames in each:
             for waiter in frames.waiting:

@@ -1,4 +1,4 @@
-"""Verdicts: what a replica answers about the doubts of others (`doubts.py`), and which offers it accepts."""
+"""Verdicts: what a replica answers about the tails of others (`tails.py`), and which offers it accepts."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from attrs import define
 
 from trio_dynomite.cluster.links.joint_frames import has_gaps
 from trio_dynomite.cluster.liveness.peer import Liveness
-from trio_dynomite.coordinator.replication.doubt import RACKS, Doubt
+from trio_dynomite.coordinator.replication.tail import RACKS, UncommittedTail
 from trio_dynomite.data.effect import FIELDS
 from trio_dynomite.protocol.calls import AskVerdict, KeepWrites, Verdict
 from trio_dynomite.topology.spans import common
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.links.broadcast import Reply
     from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.cluster.roster import Roster
-    from trio_dynomite.coordinator.replication.doubts import Doubts
+    from trio_dynomite.coordinator.replication.tails import UncommittedTails
     from trio_dynomite.coordinator.replication.terms import Terms
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
     from trio_dynomite.coordinator.routing.table import RoutingTable
@@ -32,7 +32,7 @@ class Verdicts:
     roster: Roster
     table: RoutingTable
     terms: Terms
-    doubts: Doubts
+    tails: UncommittedTails
     is_writing: Callable[[ReplicaSet], bool]
     """Whether this node has quorum writes on their way."""
 
@@ -60,7 +60,7 @@ class Verdicts:
             answer(None)
             return
         author = call.author or acceptor.peer.node.id
-        self.doubts.of_peers[author, call.spans] = call.until
+        self.tails.of_peers[author, call.spans] = call.until
         primaries = self._overruling(call, author)
         has_data = terms.has_data(call.spans)
         # It may have handed its records over.
@@ -78,7 +78,7 @@ class Verdicts:
                 tuple(sorted(primaries)),
                 has_copied,
                 has_data,
-                bool(self.doubts.on(replica_sets)),
+                bool(self.tails.on(replica_sets)),
                 all([terms.has_writes(one, author, call.since, call.until) for one in replica_sets]),
                 acknowledged == [call.until] and has_data and not self.roster.store.health.has_unstored,
             )
@@ -88,14 +88,15 @@ class Verdicts:
         keys, store = call.records[2::FIELDS] + call.effects[2::FIELDS], self.roster.store
         if not store.when_here(keys, lambda: self._on_offered(acceptor, call, answer)):
             return
-        replica_sets, peer, doubts = self.table.of_keys(keys), acceptor.peer, self.doubts
+        replica_sets, peer, tails = self.table.of_keys(keys), acceptor.peer, self.tails
         author = call.author or (peer.node.id if peer else 0)
-        # After a change of the ring, a replica set can have doubts of another range, with its own primary.
+        # After a change of the ring, a replica set can have uncommitted tails of another range, with its own
+        # primary.
         earlier = [
-            doubt
-            for doubt in doubts.on(replica_sets)
-            if common(doubt.spans, call.spans)
-            and not (doubt.is_copy and (doubts.is_of(doubt, author) or doubt.keys.keys().isdisjoint(keys)))
+            tail
+            for tail in tails.on(replica_sets)
+            if common(tail.spans, call.spans)
+            and not (tail.is_copy and (tails.is_of(tail, author) or tail.keys.keys().isdisjoint(keys)))
         ]
         if (
             peer is None
@@ -104,15 +105,15 @@ class Verdicts:
             or not self._may_judge(peer, replica_sets)
             or self._overruling(call, author)
             or any(map(self.is_writing, replica_sets))
-            or any([call.committed <= doubt.until for doubt in earlier])
+            or any([call.committed <= tail.until for tail in earlier])
         ):
             answer(None)
             return
         if call.effects and (earlier or has_gaps(store, author, call.effects)):
             answer(False)
             return
-        for doubt in earlier:  # that peer was a later primary or has copied one, so its records are complete
-            doubts.overrule(doubt, keys, call.records)
+        for tail in earlier:  # that peer was a later primary or has copied one, so its records are complete
+            tails.overrule(tail, keys, call.records)
         self.roster.replica.merge_records(call.records)
         if call.effects:
             self.roster.replica.merge_effects(author, call.effects)
@@ -120,13 +121,15 @@ class Verdicts:
             if not call.author:
                 self.terms.kept_late(replica_set, author)
             if len(replica_set.local_names) > RACKS:
-                self._doubt(replica_set, keys, author, call)
-        doubts.fence(replica_sets)
+                self._put_in_doubt(replica_set, keys, author, call)
+        tails.fence(replica_sets)
         answer(True)
 
-    def _doubt(self, replica_set: ReplicaSet, keys: list[bytes], author: int, call: KeepWrites) -> None:
+    def _put_in_doubt(
+        self, replica_set: ReplicaSet, keys: list[bytes], author: int, call: KeepWrites
+    ) -> None:
         """Keep accepted writes on this node, since the rest of a majority may refuse them."""
         if not self.terms.has_writes(replica_set, author, call.since, call.until):
             self.terms.received(replica_set, author, call.until)
             own = [key for key in keys if self.table.of_key(key) is replica_set]
-            self.doubts.add(Doubt.on(replica_set, own, call.since, call.until, author))
+            self.tails.add(UncommittedTail.on(replica_set, own, call.since, call.until, author))

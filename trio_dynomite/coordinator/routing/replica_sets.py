@@ -179,7 +179,7 @@ class ReplicaSet:
         change of the ring, the same must hold for the former replicas."""
         reachable = [peer for peer in self.copies if peer.counts_for_quorums]
         if len(writers := _writers(reachable)) < self.others_needed:
-            # It can only write at DC_ONE, and needs no doubtful keys.
+            # It can only write at DC_ONE, and needs no keys in doubt.
             agreeing = [peer.name for peer in reachable if peer.accepts(self.number)]
         elif self.is_in_doubt or self.has_unconfirmed:
             return False
@@ -379,6 +379,7 @@ def _writers(replicas: list[Peer]) -> list[Peer]:
     """Return the replicas that may acknowledge quorum writes.
 
     One that is still copying gets none, so they wait until the primary is ready. But a replica that stores
-    nothing keeps the primary ready: the writes would time out, and their doubts would hold up the copy."""
+    nothing keeps the primary ready: the writes would time out, and their uncommitted tails would hold up the
+    copy."""
     storing = [peer for peer in replicas if peer.acknowledges]
     return storing if storing == replicas else [peer for peer in storing if not peer.state.is_warming]

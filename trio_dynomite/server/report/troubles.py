@@ -147,7 +147,7 @@ def _of_node(server: Server) -> Iterator[Trouble]:
         yield Trouble("no_quorum", reason=f"a quorum needs {formers}, which had keys before the ring changed")
     if deleted := coordinator.moves.from_file.needed:
         yield Trouble("replicas_deleted", reason=", ".join(deleted))
-    if awaited := sorted({name for doubt in coordinator.uncommitted.in_doubt for name in doubt.waits_for}):
+    if awaited := sorted({name for tail in coordinator.uncommitted.in_doubt for name in tail.waits_for}):
         yield Trouble("writes_in_doubt", reason=f"it needs {', '.join(awaited)} to keep or withdraw them")
     if coordinator.cluster.members.discovery.waits_for:
         yield Trouble("seeds_silent", reason=coordinator.cluster.members.discovery.waits_for)

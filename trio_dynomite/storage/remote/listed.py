@@ -410,8 +410,8 @@ class ListedStore(BatchedStore):
 
     def _write_metadata(self, item: Item) -> None:
         if item is Item.UNCOMMITTED:
-            # They go with the records, or a doubt could end before its writes are rolled back. They are
-            # encoded only then, since many turns may wait for one sending.
+            # They go with the records, or an uncommitted tail could end before its writes are rolled back.
+            # They are encoded only then, since many turns may wait for one sending.
             self._bound_notes[UNCOMMITTED] = self.metadata.uncommitted
         else:
             self._notes[_METADATA[item]] = self.metadata.encoded(item)

@@ -159,11 +159,11 @@ class Stages(Group):
 
 @define(eq=False)
 class Restarted(Shared):
-    """A counter that one client increments, sets and deletes. An increment ends all earlier doubts."""
+    """A counter that one client increments, sets and deletes. An increment ends all earlier tails."""
 
     possible: set[int] = field(factory=lambda: {0})
     is_waiting: bool = False
-    is_doubtful: bool = False
+    is_in_doubt: bool = False
     """After an unknown outcome it only increments, since a later SET would hide a loss."""
 
     def act(self, name: str) -> None:
@@ -171,14 +171,14 @@ class Restarted(Shared):
         if self.is_waiting:
             return
         key, self.is_waiting = self.key, True
-        resets = [] if self.is_doubtful else [[b"SET", key, b"0"], [b"DEL", key]]
+        resets = [] if self.is_in_doubt else [[b"SET", key, b"0"], [b"DEL", key]]
         request: list[bytes] = self.workload.rng.choice([[b"INCR", key], *resets])
 
         def replied(reply: bytes) -> None:
             result, self.is_waiting = result_of(reply), False
             after = {number + 1 for number in self.possible} if request[0] == b"INCR" else {0}
             if result is Result.UNKNOWN:
-                self.possible, self.is_doubtful = self.possible | after, True
+                self.possible, self.is_in_doubt = self.possible | after, True
             elif result is Result.DONE:
                 number = parsed(reply) if request[0] == b"INCR" else 0
                 if number not in after:

@@ -406,7 +406,7 @@ def test_plain_cache_has_only_one_repair() -> None:
     assert coordinator.moves.handoff is coordinator.repair.handoff
 
 
-def test_a_plain_cache_has_neither_locks_nor_doubts() -> None:
+def test_a_plain_cache_has_neither_locks_nor_uncommitted_tails() -> None:
     coordinator = cluster(1).nodes[NAMES[0]].coordinator
     assert coordinator.router.locks is None
     assert type(coordinator.uncommitted) is WriteGate

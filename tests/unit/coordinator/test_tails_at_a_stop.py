@@ -1,4 +1,4 @@
-"""What an orderly stop leaves of `Doubts` for the next run."""
+"""What an orderly stop leaves of `UncommittedTails` for the next run."""
 
 import pytest
 
@@ -17,4 +17,4 @@ def test_primary_that_stops_right_after_a_write_restarts_without_unknown_writes(
     cluster.stop(node.name)
     cluster.start(node.name)
 
-    assert not node.coordinator.uncommitted.doubts.open
+    assert not node.coordinator.uncommitted.tails.open

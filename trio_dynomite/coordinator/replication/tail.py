@@ -1,4 +1,4 @@
-"""A doubt: writes that no majority is known to have. `doubts.py` ends it."""
+"""A uncommitted tail: writes that no majority is known to have. `tails.py` ends it."""
 
 from __future__ import annotations
 
@@ -18,8 +18,8 @@ RACKS = 3
 
 
 @define(eq=False)
-class Doubt:
-    """Doubtful writes that are kept or rolled back together."""
+class UncommittedTail:
+    """Writes in doubt that are kept or rolled back together."""
 
     keys: dict[bytes, None]
     spans: Spans
@@ -58,8 +58,8 @@ class Doubt:
     @classmethod
     def on(
         cls, replica_set: ReplicaSet, keys: Iterable[bytes], since: int, until: int, author: int = 0
-    ) -> Doubt:
-        """Make the doubt of writes on this replica set."""
+    ) -> UncommittedTail:
+        """Make the tail of writes on this replica set."""
         return cls(
             dict.fromkeys(keys),
             replica_set.spans,
@@ -70,7 +70,7 @@ class Doubt:
         )
 
     @classmethod
-    def read(cls, packed: list[Any]) -> Doubt:
+    def read(cls, packed: list[Any]) -> UncommittedTail:
         """Decode what `packed` has returned."""
         keys, spans, witnesses, *rest = packed
         return cls(dict.fromkeys(keys), union(map(tuple, spans)), frozenset(witnesses), *rest)
@@ -88,9 +88,9 @@ class Doubt:
             self.is_one_queue,
         ]
 
-    def followed_by(self, later: Doubt) -> Doubt:
-        """Return one doubt for both, which have one author."""
-        return Doubt(
+    def followed_by(self, later: UncommittedTail) -> UncommittedTail:
+        """Return one tail for both, which have one author."""
+        return UncommittedTail(
             self.keys | later.keys,
             union(self.spans + later.spans),
             self.witnesses | later.witnesses,

@@ -1,4 +1,4 @@
-"""The rules of `Doubts` and `UncommittedWrites` in states that only a hook can bring about."""
+"""The rules of `UncommittedTails` and `UncommittedWrites` in states that only a hook can bring about."""
 
 from functools import partial
 from typing import Any
@@ -8,8 +8,8 @@ import pytest
 from tests.unit.simulated.accounts import ONE, ROLLED_BACK, TRANSFER, overruled, started
 from trio_dynomite.cluster.links.broadcast import Reply
 from trio_dynomite.cluster.liveness.peer import Peer
-from trio_dynomite.coordinator.replication.doubt import Doubt
-from trio_dynomite.coordinator.replication.doubts import Doubts
+from trio_dynomite.coordinator.replication.tail import UncommittedTail
+from trio_dynomite.coordinator.replication.tails import UncommittedTails
 from trio_dynomite.data.stamp import COUNTER_BITS
 from trio_dynomite.protocol.calls import KeepWrites
 from trio_dynomite.storage.remote.batched import BatchedStore
@@ -65,12 +65,14 @@ def test_vote_on_an_unknown_write_is_ignored_if_its_replica_has_restarted_since(
     cluster = started()
     simulation, (first, second, third) = cluster.simulation, cluster.names
     cluster.lose(first, TRANSFER)
-    judged, doubts = [], simulation.nodes[first].coordinator.uncommitted.doubts
-    monkeypatch.setattr(Doubts, "_settle_or_judge", lambda _, doubt, verdicts: judged.append([*verdicts]))
+    judged, tails = [], simulation.nodes[first].coordinator.uncommitted.tails
+    monkeypatch.setattr(
+        UncommittedTails, "_settle_or_judge", lambda _, tail, verdicts: judged.append([*verdicts])
+    )
     cluster.heal()
     simulation.network.distances[third, first] = 0.2
     for is_asking in (False, True):
-        while doubts.open[0].is_asking != is_asking:
+        while tails.open[0].is_asking != is_asking:
             simulation.run_for(0.001)
     judged.clear()
 
@@ -117,8 +119,8 @@ def test_unknown_write_is_rolled_back_if_too_few_replicas_can_store_it(overrulin
     simulation.run_for(1.0)
     rival, clock = coordinators[0].node.id, simulation.nodes[first].wall_ms() - 1 << COUNTER_BITS
     for coordinator in coordinators[:overruling]:  # they have accepted a frame of another primary
-        coordinator.uncommitted.doubts.terms._raise(
-            coordinator.uncommitted.doubts.terms._written,
+        coordinator.uncommitted.tails.terms._raise(
+            coordinator.uncommitted.tails.terms._written,
             coordinator.table.of_key(b"{t}").spans,
             rival,
             clock,
@@ -127,7 +129,7 @@ def test_unknown_write_is_rolled_back_if_too_few_replicas_can_store_it(overrulin
     replies = cluster.send(first, "MSET {t}a 90 {t}b 110")
     for name, coordinator in zip(others, coordinators, strict=True):
         simulation.nodes[name].turn(
-            partial(coordinator.uncommitted.doubts.fence, [coordinator.table.of_key(b"{t}")])
+            partial(coordinator.uncommitted.tails.fence, [coordinator.table.of_key(b"{t}")])
         )
     simulation.run_for(6.0)
 
@@ -138,7 +140,7 @@ def test_unknown_write_is_rolled_back_if_too_few_replicas_can_store_it(overrulin
 
 def test_unknown_writes_of_two_primaries_are_resolved_although_two_replicas_are_full() -> None:
     cluster = started([1] * 5)
-    simulation, doubting = cluster.simulation, cluster.names[:2]
+    simulation, with_tails = cluster.simulation, cluster.names[:2]
     coordinators = [simulation.nodes[name].coordinator for name in cluster.names]
     for coordinator in coordinators[3:]:
         coordinator.store.health.failure, coordinator.store.health.has_unstored = (
@@ -146,22 +148,22 @@ def test_unknown_writes_of_two_primaries_are_resolved_although_two_replicas_are_
             True,
         )
     simulation.run_for(1.0)
-    clock = simulation.nodes[doubting[0]].wall_ms() << COUNTER_BITS
+    clock = simulation.nodes[with_tails[0]].wall_ms() << COUNTER_BITS
     for coordinator in coordinators[1:3]:
-        coordinator.uncommitted.doubts.terms._raise(
-            coordinator.uncommitted.doubts.terms._written,
+        coordinator.uncommitted.tails.terms._raise(
+            coordinator.uncommitted.tails.terms._written,
             coordinator.table.of_key(b"{t}").spans,
             coordinators[1].node.id,
             clock - 2,
         )
 
-    for name, coordinator, since in zip(doubting, coordinators, (clock - 5, clock - 3), strict=False):
-        doubt = Doubt.on(coordinator.table.of_key(b"{t}"), [b"{t}a"], since, since + 1)
-        simulation.nodes[name].turn(partial(coordinator.uncommitted.doubts.add, doubt))
+    for name, coordinator, since in zip(with_tails, coordinators, (clock - 5, clock - 3), strict=False):
+        tail = UncommittedTail.on(coordinator.table.of_key(b"{t}"), [b"{t}a"], since, since + 1)
+        simulation.nodes[name].turn(partial(coordinator.uncommitted.tails.add, tail))
     simulation.run_for(6.0)
 
-    assert [len(coordinator.uncommitted.doubts.open) for coordinator in coordinators] == [0] * 5
-    cluster.write(doubting[0], "SET {t}c 105")
+    assert [len(coordinator.uncommitted.tails.open) for coordinator in coordinators] == [0] * 5
+    cluster.write(with_tails[0], "SET {t}c 105")
     assert cluster.held() == [b"100", b"100", b"105"]
 
 
@@ -175,7 +177,7 @@ def test_a_dropped_write_does_not_wait_for_full_replicas(racks: int) -> None:
     simulation.run_for(1.0)
 
     replies, node = cluster.send(first, "SET {t}a 95"), simulation.nodes[second]
-    node.turn(partial(node.coordinator.uncommitted.doubts.fence, [node.coordinator.table.of_key(b"{t}")]))
+    node.turn(partial(node.coordinator.uncommitted.tails.fence, [node.coordinator.table.of_key(b"{t}")]))
     simulation.run_for(0.5)
 
     assert [reply[:8] for reply in replies] == [b"-UNKNOWN"]
@@ -204,7 +206,7 @@ def test_two_primaries_with_unknown_writes_do_not_wait_for_each_other(
     attempts: int, kept: bytes, monkeypatch
 ) -> None:
     """The first crashes while its write is kept, which then overrules that of the second."""
-    monkeypatch.setattr(f"{Doubts.__module__}._ATTEMPTS_TO_CONNECT", attempts)
+    monkeypatch.setattr(f"{UncommittedTails.__module__}._ATTEMPTS_TO_CONNECT", attempts)
     cluster = started([1, 1, 1], prepare=Simulation.give_disks)
     simulation, (first, second, _) = cluster.simulation, cluster.names
     simulation.isolate([first])
@@ -212,7 +214,9 @@ def test_two_primaries_with_unknown_writes_do_not_wait_for_each_other(
     simulation.run_for(3.0)
     with monkeypatch.context() as patch:
         patch.setattr(
-            Doubts, "_offered", lambda *_: simulation.timeline.after(0, partial(simulation.crash, first))
+            UncommittedTails,
+            "_offered",
+            lambda *_: simulation.timeline.after(0, partial(simulation.crash, first)),
         )
         simulation.network.heal()
         while simulation.nodes[first].is_up:
@@ -242,26 +246,26 @@ def test_the_first_write_of_a_run_is_not_taken_for_one_of_an_earlier_run() -> No
     assert cluster.ask(first, "INCR {t}a").startswith(b"-UNKNOWN")
 
     author, replica = (simulation.nodes[name].coordinator for name in cluster.names[:2])
-    (doubt,) = author.uncommitted.doubts.open
-    # Otherwise, all replicas that accept its offer would doubt it, and wait for each other.
-    assert not replica.uncommitted.doubts.terms.has_restarted(doubt.spans, author.node.id, doubt.since)
-    assert author.uncommitted.doubts.terms.has_own_writes(doubt.since)
+    (tail,) = author.uncommitted.tails.open
+    # Otherwise, all replicas that accept its offer would put it in doubt, and wait for each other.
+    assert not replica.uncommitted.tails.terms.has_restarted(tail.spans, author.node.id, tail.since)
+    assert author.uncommitted.tails.terms.has_own_writes(tail.since)
 
 
 def test_write_that_only_a_minority_has_accepted_late_is_rolled_back(monkeypatch: pytest.MonkeyPatch) -> None:
     cluster = started([1] * 5)
     simulation, (first, second, third, *_) = cluster.simulation, cluster.names
     cluster.lose(first, "SET {t}a 0")
-    send = Doubts._send
+    send = UncommittedTails._send
 
-    def offer_only_to_third(doubts: Doubts, call: Any, peer: Peer, answer: Reply) -> None:
+    def offer_only_to_third(tails: UncommittedTails, call: Any, peer: Peer, answer: Reply) -> None:
         if not isinstance(call, KeepWrites) or peer.name == third:
-            send(doubts, call, peer, answer)
+            send(tails, call, peer, answer)
 
-    monkeypatch.setattr(Doubts, "_send", offer_only_to_third)
+    monkeypatch.setattr(UncommittedTails, "_send", offer_only_to_third)
     simulation.network.heal()
     for _ in range(5000):
-        if not simulation.nodes[third].coordinator.uncommitted.doubts.open:
+        if not simulation.nodes[third].coordinator.uncommitted.tails.open:
             simulation.run_for(0.001)
     simulation.isolate([first, third])
     simulation.crash(first)

@@ -1,4 +1,4 @@
-"""The rules of `Doubts` and `Terms` for a replica set that a change of the ring has divided."""
+"""The rules of `UncommittedTails` and `Terms` for a replica set that a change of the ring has divided."""
 
 from collections.abc import Callable
 from functools import partial
@@ -59,7 +59,7 @@ def started() -> Cluster:
 def balances(cluster: Cluster) -> list[int]:
     """What all nodes read, once no write is in doubt."""
     nodes = [node for node in cluster.simulation.nodes.values() if node.is_up]
-    assert not [node.name for node in nodes if node.coordinator.uncommitted.doubts.open]
+    assert not [node.name for node in nodes if node.coordinator.uncommitted.tails.open]
     (values,) = {tuple(parsed(cluster.ask(node.name, f"MGET {A} {B} {C}"))) for node in nodes}
     return list(map(int, values))
 
@@ -103,7 +103,8 @@ def test_write_that_only_a_missing_replica_has_acknowledged_is_not_rolled_back(
     simulation.isolate([first])
     simulation.run_for(4.0)
     change(cluster)
-    if "d" in simulation.nodes:  # one voter of three gives it no slots, so the doubt ends in the former ring
+    # One voter of three gives it no slots, so the uncommitted tail ends in the former ring.
+    if "d" in simulation.nodes:
         assert not simulation.nodes[second].coordinator.own.ring.nodes["d"].tokens
     cluster.heal()
     simulation.run_for(4.0)
@@ -128,8 +129,8 @@ def test_a_transaction_is_not_kept_in_one_part_of_a_divided_replica_set() -> Non
         verdicts = Verdicts(
             coordinator.roster,
             coordinator.table,
-            coordinator.uncommitted.doubts.terms,
-            coordinator.uncommitted.doubts,
+            coordinator.uncommitted.tails.terms,
+            coordinator.uncommitted.tails,
             coordinator.uncommitted.is_writing,
         )
         coordinator.roster.broadcasts.listen_late(KeepWrites, partial(only_at_second, verdicts))
@@ -157,7 +158,7 @@ def test_writes_at_dc_one_are_spared_in_both_parts_of_a_divided_replica_set() ->
 
     lost = [part for key in (A, B) for part in (PUT, 0, key.encode(), 1, b"1", 0)]
     node.turn(lambda: node.coordinator.uncommitted.spare(lost, 0))
-    assert [list(doubt.keys) for doubt in node.coordinator.uncommitted.doubts.open] == [[C.encode()]]
+    assert [list(tail.keys) for tail in node.coordinator.uncommitted.tails.open] == [[C.encode()]]
 
 
 def test_a_replaced_primary_does_not_count_again_in_a_new_ring() -> None:
