@@ -137,7 +137,9 @@ def test_a_reload_at_the_end_of_a_stop_is_no_crash(node: LocalNode) -> None:
 def test_managed_redis_killed_during_a_stop_is_recorded_as_possibly_missing_writes(
     node: LocalNode, tmp_path: Path
 ) -> None:
-    wait_until(lambda: (last := read_last_run(tmp_path / node.name)) and last.witness, "the witness is noted")
+    wait_until(
+        lambda: (last := read_last_run(tmp_path / node.name)) and last.write_counter, "the witness is noted"
+    )
     first = read_last_run(tmp_path / node.name)
     assert node.command("SET", "key", "value") == b"OK"
     wait_until(lambda: read_last_run(tmp_path / node.name) != first, "a later witness is noted")
@@ -145,7 +147,7 @@ def test_managed_redis_killed_during_a_stop_is_recorded_as_possibly_missing_writ
     node.send_signal(signal.SIGTERM)
     assert node.process is not None
     assert node.process.wait(PATIENCE_S) == 0
-    assert read_last_run(tmp_path / node.name) == LastRun("redis", BEHIND, witness=ANY)
+    assert read_last_run(tmp_path / node.name) == LastRun("redis", BEHIND, write_counter=ANY)
 
     shutil.rmtree(tmp_path / node.name / "redis")
     node.start()

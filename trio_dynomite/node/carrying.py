@@ -19,7 +19,7 @@ def carry_over(before: NodeProcess, node: NodeProcess) -> None:
     """Give a node that has not started what clients and operators have changed in the run before it."""
     old, has_caught_up = before.coordinator.store, before.coordinator.own.data.has_recovered
     node.coordinator.store.start = old.start.next_run(
-        old.witness, old.metadata.members, has_caught_up=has_caught_up
+        old.write_counter, old.metadata.members, has_caught_up=has_caught_up
     )
     _carry_shared(before.server, node.server)
     _carry_parameters(before.server, node.server)

@@ -58,7 +58,7 @@ from trio_dynomite.node.sockets import make_hub
 from trio_dynomite.server.listener import endpoint
 from trio_dynomite.server.native import core_of
 from trio_dynomite.server.server import Server
-from trio_dynomite.storage.last_run import update_witness
+from trio_dynomite.storage.last_run import update_write_counter
 from trio_dynomite.storage.start import NOTE_S
 
 if TYPE_CHECKING:
@@ -74,7 +74,7 @@ if TYPE_CHECKING:
 _LINGER_S = 1.0
 """How long clients get to read their last replies: after the exit, more input would reset the connection."""
 _LOOK_S = 0.05
-_WITNESS_S = 0.25
+_WRITE_COUNTER_S = 0.25
 _REDIS_SYNC_S = 3.0
 """With `everysec`, a Redis delays a write for up to two seconds while the sync before it runs."""
 
@@ -358,25 +358,25 @@ class NodeProcess:
             task_status.started()
             task_status = trio.TASK_STATUS_IGNORED
             await self.is_normal.wait()
-        able, witness = self.coordinator.store.capabilities, self.coordinator.store.witness
+        able, write_counter = self.coordinator.store.capabilities, self.coordinator.store.write_counter
         self._has_noted_start = True
         await self._note_run(has_stopped=False)
-        if witness or (able.is_remote and able.is_scannable and uses_files(self.settings)):
-            self.services.start_soon("witness notes", partial(self._note_witness, witness))
+        if write_counter or (able.is_remote and able.is_scannable and uses_files(self.settings)):
+            self.services.start_soon("witness notes", partial(self._note_write_counter, write_counter))
         task_status.started()
 
-    async def _note_witness(self, noted: int) -> None:
-        """Keep the directory's witness recent, so that a killed node notices a copy from this run."""
+    async def _note_write_counter(self, noted: int) -> None:
+        """Keep the directory's write counter recent, so that a killed node notices a copy from this run."""
         folder = store_factory.folder_of(self.settings, self.name)
         while True:
-            await trio.sleep(NOTE_S if noted else _WITNESS_S)  # an empty server soon gets one
-            if self.coordinator.store.witness > noted:
-                noted = self.coordinator.store.witness
-                await trio.to_thread.run_sync(update_witness, folder, noted)
+            await trio.sleep(NOTE_S if noted else _WRITE_COUNTER_S)  # an empty server soon gets one
+            if self.coordinator.store.write_counter > noted:
+                noted = self.coordinator.store.write_counter
+                await trio.to_thread.run_sync(update_write_counter, folder, noted)
 
     async def _note_run(self, *, has_stopped: bool) -> None:
         note = partial(store_factory.note_run, self.settings, self.name, has_stopped=has_stopped)
-        await trio.to_thread.run_sync(partial(note, witness=self.coordinator.store.witness))
+        await trio.to_thread.run_sync(partial(note, write_counter=self.coordinator.store.write_counter))
 
     async def _ticker(self, *, task_status: trio.TaskStatus[None]) -> None:
         """Begin to join the cluster, and wake the node for its periodic work."""

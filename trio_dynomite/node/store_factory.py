@@ -97,7 +97,7 @@ def store_maker(settings: Settings, name: str) -> Callable[[Partitioner], Store]
             if not uses_files(settings):
                 remember_members(path, store, log_event)
             elif not store.capabilities.is_remote:
-                store.start = store.start.on_disk(store.witness or has_data(path, engine))
+                store.start = store.start.on_disk(store.write_counter or has_data(path, engine))
         if store.start.lost_files:
             log_event("disk.lost_data", reason=store.start.lost_files)
         return store
@@ -105,7 +105,7 @@ def store_maker(settings: Settings, name: str) -> Callable[[Partitioner], Store]
     return make_store
 
 
-def note_run(settings: Settings, name: str, *, has_stopped: bool, witness: int = 0) -> None:
+def note_run(settings: Settings, name: str, *, has_stopped: bool, write_counter: int = 0) -> None:
     """Note in the directory of node `name`, if it has one, what its files lack if the process ends now."""
     path, engine, state = folder_of(settings, name), directory_engine(settings), BEHIND
     if engine == EXTERNAL:  # only the note tells another engine that the node has data
@@ -115,7 +115,9 @@ def note_run(settings: Settings, name: str, *, has_stopped: bool, witness: int =
         drop_stray_members(path)
     elif engine == kinds.MEMORY:  # a node that is killed before its next snapshot must still know of a loss
         last = last_run.read_last_run(path)
-        witness = int(has_data(path, engine) or bool(last and last.engine == engine and last.witness))
+        write_counter = int(
+            has_data(path, engine) or bool(last and last.engine == engine and last.write_counter)
+        )
     if has_stopped and uses_files(settings):
         state = COMPLETE
     elif engine == kinds.ROCKSDB:
@@ -126,7 +128,9 @@ def note_run(settings: Settings, name: str, *, has_stopped: bool, witness: int =
         # Otherwise it is killed with its node, and while the disk syncs, it replies before it writes.
         # The store notices the restart of an external server by itself.
         state = COMPLETE
-    last_run.update_last_run(path, engine, state, place_of(settings), witness if uses_files(settings) else 0)
+    last_run.update_last_run(
+        path, engine, state, place_of(settings), write_counter if uses_files(settings) else 0
+    )
 
 
 def _use_one_arena() -> None:

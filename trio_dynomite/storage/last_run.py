@@ -1,8 +1,8 @@
 """A note in a node's directory on how its last run ended, so that the next knows whether writes are missing.
 
 The first line has the engine, the state, and for a running node the id of the machine's boot. With an
-external Redis, a second line has its address and database. A third line has a recent witness of the storage,
-so that the next run notices if that has lost data. With snapshots, it is 1 once a run has seen one.
+external Redis, a second line has its address and database. A third line has a recent write counter of the
+storage, so that the next run notices if that has lost data. With snapshots, it is 1 once a run has seen one.
 """
 
 from __future__ import annotations
@@ -29,33 +29,33 @@ def read_last_run(folder: Path) -> LastRun | None:
     """Read the note. Return None if there is none, as in the directories of older versions."""
     try:
         first, _, rest = (folder / LAST_RUN).read_text("utf-8").partition("\n")
-        place, _, witness = rest.partition("\n")
-        return LastRun(*first.split(), place=place.strip(), witness=int(witness or 0))
+        place, _, write_counter = rest.partition("\n")
+        return LastRun(*first.split(), place=place.strip(), write_counter=int(write_counter or 0))
     except (FileNotFoundError, NotADirectoryError):
         return None
     except (OSError, TypeError, ValueError):
         return LastRun("", BEHIND)
 
 
-def write_last_run(folder: Path, engine: str, state: str, place: str = "", witness: int = 0) -> None:
+def write_last_run(folder: Path, engine: str, state: str, place: str = "", write_counter: int = 0) -> None:
     """Write the note. Raises OSError."""
     boot = boot_id() if state == WRITTEN else ""
-    text = f"{engine} {state} {boot}\n{place}\n{witness or ''}"
+    text = f"{engine} {state} {boot}\n{place}\n{write_counter or ''}"
     write_whole(folder / LAST_RUN, [text.strip().encode() + b"\n"])
 
 
-def update_last_run(folder: Path, engine: str, state: str, place: str, witness: int) -> None:
+def update_last_run(folder: Path, engine: str, state: str, place: str, write_counter: int) -> None:
     """Write the note if the directory exists. On a full disk, empty it: that needs no room, and means
     BEHIND."""
     try:
-        write_last_run(folder, engine, state, place, witness)
+        write_last_run(folder, engine, state, place, write_counter)
     except OSError:
         with suppress(OSError):
             (folder / LAST_RUN).write_bytes(b"")
 
 
-def update_witness(folder: Path, witness: int) -> None:
-    """Replace the witness in the note. On a full disk, the note stays as it is."""
-    if (last := read_last_run(folder)) is not None and last.witness < witness:
+def update_write_counter(folder: Path, write_counter: int) -> None:
+    """Replace the write counter in the note. On a full disk, the note stays as it is."""
+    if (last := read_last_run(folder)) is not None and last.write_counter < write_counter:
         with suppress(OSError):
-            write_last_run(folder, last.engine, last.state, last.place, witness)
+            write_last_run(folder, last.engine, last.state, last.place, write_counter)

@@ -17,7 +17,7 @@ WRITTEN = "written"
 BEHIND = "behind"
 """The files may lack writes: they are a snapshot of a running node, or a backup."""
 NOTE_S = 1.0
-"""Between two notes of the witness. After a kill, only a copy from before the last one is noticed."""
+"""Between two notes of the write counter. After a kill, only a copy from before the last one is noticed."""
 
 
 @frozen
@@ -29,8 +29,8 @@ class LastRun:
     boot: str = ""
     place: str = field(default="", kw_only=True)
     """Where the data is, if not in the directory."""
-    witness: int = field(default=0, kw_only=True)
-    """`Store.witness` when the note was written; 0 if it is unknown."""
+    write_counter: int = field(default=0, kw_only=True)
+    """`Store.write_counter` when the note was written; 0 if it is unknown."""
 
 
 @frozen
@@ -40,10 +40,10 @@ class Start:
     may_lack_writes: bool = False
     """The records may be older than the last write that the node acknowledged."""
     has_lost_data: bool = False
-    """A file was damaged, the storage has gone back before `witness`, or the data was in memory and other
-    nodes keep theirs."""
-    witness: int = 0
-    """The storage had at least this `Store.witness`."""
+    """A file was damaged, the storage has gone back before `write_counter`, or the data was in memory and
+    other nodes keep theirs."""
+    write_counter: int = 0
+    """The storage had at least this `Store.write_counter`."""
     members: bytes = b""
     """The last members of the node, with whatever storage."""
     has_new_engine: bool = field(default=False, kw_only=True)
@@ -67,8 +67,13 @@ class Start:
         is_whole = last.state == COMPLETE or (last.state == WRITTEN and last.boot == boot)
         start = self.behind_if(last.engine != engine or not is_whole)
         is_same_storage = (last.engine, last.place) == (engine, place)
-        witness = last.witness if is_same_storage else start.witness
-        return evolve(start, witness=witness, members=members, has_new_engine=last.engine not in ("", engine))
+        write_counter = last.write_counter if is_same_storage else start.write_counter
+        return evolve(
+            start,
+            write_counter=write_counter,
+            members=members,
+            has_new_engine=last.engine not in ("", engine),
+        )
 
     def remembering(self, members: bytes) -> Start:
         """Add the directory's members, if the node's data has ended with its last run."""
@@ -76,14 +81,14 @@ class Start:
             return self
         return evolve(self, may_lack_writes=True, has_lost_data=True, members=members)
 
-    def on_server(self, witness: int, *, has_restarted: bool) -> Start:
+    def on_server(self, write_counter: int, *, has_restarted: bool) -> Start:
         """Add what the storage server has. After a restart, its files may have lacked the last writes."""
-        has_lost_data = self.has_lost_data or witness < self.witness
+        has_lost_data = self.has_lost_data or write_counter < self.write_counter
         return evolve(self, has_lost_data=has_lost_data).behind_if(has_lost_data or has_restarted)
 
-    def on_disk(self, witness: int) -> Start:
+    def on_disk(self, write_counter: int) -> Start:
         """Add what the files in the node's directory have, unless a loss is known already."""
-        if witness >= self.witness or self.has_lost_data:
+        if write_counter >= self.write_counter or self.has_lost_data:
             return self
         return self.without("files are missing, or older than the node's last run")
 
@@ -91,10 +96,10 @@ class Start:
         """Add a loss in these files."""
         return evolve(self, may_lack_writes=True, has_lost_data=True, lost_files=lost_files)
 
-    def next_run(self, witness: int, members: bytes, *, has_caught_up: bool) -> Start:
+    def next_run(self, write_counter: int, members: bytes, *, has_caught_up: bool) -> Start:
         """Begin anew, from the end of a run that has lost its storage server, which may have restarted."""
         has_lost_data = self.has_lost_data and not has_caught_up
-        return Start(True, has_lost_data, witness or self.witness, members or self.members)
+        return Start(True, has_lost_data, write_counter or self.write_counter, members or self.members)
 
     def newer_members(self, stored: bytes) -> bytes:
         """Choose between the storage's members and the copy."""

@@ -439,7 +439,7 @@ class Store(Listing):
         return (absent_at, None, 0, 0, None) if absent_at else ABSENT
 
     @property
-    def witness(self) -> int:
+    def write_counter(self) -> int:
         """A number that is stored with the records, and rises with the writes; 0 if there is none."""
         return 0
 

@@ -88,9 +88,9 @@ class SimDirectory:
         store.start = start.after(self.last, copy, engine="", place="", boot="")
         return store
 
-    def note_run(self, witness: int, *, has_stopped: bool = False) -> None:
+    def note_run(self, write_counter: int, *, has_stopped: bool = False) -> None:
         """Write the note on the run."""
-        self.last = LastRun("", COMPLETE if has_stopped else self.state, witness=witness)
+        self.last = LastRun("", COMPLETE if has_stopped else self.state, write_counter=write_counter)
 
 
 @define(eq=False)

@@ -271,21 +271,21 @@ class SimNode:
         return store
 
     @property
-    def _witness(self) -> int:
-        return 0 if self.server is None else self.coordinator.store.witness
+    def _write_counter(self) -> int:
+        return 0 if self.server is None else self.coordinator.store.write_counter
 
     def _note_run(self) -> None:
-        """Note the run in the directory, and keep its witness recent."""
+        """Note the run in the directory, and keep its write counter recent."""
         if self.directory is None:
             return
-        self.directory.note_run(self._witness)
+        self.directory.note_run(self._write_counter)
         if self.server is not None:
             self.simulation.timeline.after(NOTE_S, partial(self.run_turn(), self._note_run))
 
     def stop(self) -> None:
         """End the process with the note of an orderly stop. It does not drain."""
         if self.directory is not None and self.raw.has_stored_all(has_opened=self.is_open):
-            self.directory.note_run(self._witness, has_stopped=True)
+            self.directory.note_run(self._write_counter, has_stopped=True)
         self.crash()
 
     def replace_server(self, dump: bytes | None) -> None:
@@ -300,7 +300,7 @@ class SimNode:
         self.crash()
         self.start()
         self.coordinator.store.start = old.start.next_run(
-            old.witness, old.metadata.members, has_caught_up=has_caught_up
+            old.write_counter, old.metadata.members, has_caught_up=has_caught_up
         )
 
     def crash(self, *, power: bool = False) -> None:

@@ -175,7 +175,7 @@ def test_store_knows_whether_the_last_run_may_have_lost_writes(
 
 
 @pytest.mark.parametrize(
-    ("before", "after", "witness"),
+    ("before", "after", "write_counter"),
     [
         ({"address": "one:1"}, {}, 7),
         ({"address": "one:1"}, {"database": 1}, 0),
@@ -184,17 +184,17 @@ def test_store_knows_whether_the_last_run_may_have_lost_writes(
     ],
 )
 def test_restarted_redis_store_gets_the_saved_members_and_the_expected_flush_marker(
-    tmp_path: Path, before: dict[str, Any], after: dict[str, Any], witness: int
+    tmp_path: Path, before: dict[str, Any], after: dict[str, Any], write_counter: int
 ) -> None:
     settings = with_storage(3, Storage(engine="redis", path=str(tmp_path)))
     settings = evolve(settings, redis=evolve(settings.redis, **before))
     (tmp_path / NODE).mkdir()
     store_maker(settings, NODE)(SLOTS).metadata.keep_members(MEMBERS)
-    note_run(settings, NODE, has_stopped=True, witness=7)
+    note_run(settings, NODE, has_stopped=True, write_counter=7)
 
     store = store_maker(evolve(settings, redis=evolve(settings.redis, **after)), NODE)(SLOTS)
 
-    assert store.start.witness == witness
+    assert store.start.write_counter == write_counter
     assert store.start.members == (b"" if before.get("append_only") == "no" else MEMBERS)
 
 
@@ -305,7 +305,7 @@ def test_rocksdb_store_detects_writes_lost_from_its_write_ahead_log(
         first.commit()
         if number == (0 if fault == "flipped bit" else 90):
             first.synced(first.begin_sync(), 0.0, None)
-            note_run(settings("running"), NODE, has_stopped=False, witness=first.witness)
+            note_run(settings("running"), NODE, has_stopped=False, write_counter=first.write_counter)
     (log,) = shutil.copytree(tmp_path / "running", tmp_path / "killed").glob("*/*.log")
     first.close()
     data = bytearray(log.read_bytes())

@@ -4,17 +4,17 @@ import pytest
 
 from trio_dynomite.storage.start import COMPLETE, LastRun, Start
 
-NOTED = Start().after(LastRun("redis", COMPLETE, witness=7), b"copy", engine="redis", place="", boot="")
+NOTED = Start().after(LastRun("redis", COMPLETE, write_counter=7), b"copy", engine="redis", place="", boot="")
 
 
 @pytest.mark.parametrize(
-    ("witness", "stored", "has_lost_data", "members"),
+    ("write_counter", "stored", "has_lost_data", "members"),
     [(7, b"server", False, b"server"), (6, b"server", True, b"copy"), (0, b"", True, b"copy")],
 )
 def test_local_member_list_is_used_if_the_storage_server_has_lost_data(
-    witness: int, stored: bytes, has_lost_data: bool, members: bytes
+    write_counter: int, stored: bytes, has_lost_data: bool, members: bytes
 ) -> None:
-    start = NOTED.on_server(witness, has_restarted=False)
+    start = NOTED.on_server(write_counter, has_restarted=False)
 
     assert start.has_lost_data is start.may_lack_writes is has_lost_data
     assert start.newer_members(stored) == members
@@ -36,7 +36,7 @@ def test_data_loss_is_remembered_across_restarts_until_the_node_has_caught_up(ha
 @pytest.mark.parametrize("stored", [b"", b"of an earlier attempt"])
 def test_members_outlast_a_change_of_the_engine(stored: bytes) -> None:
     start = Start().after(
-        LastRun("memory", COMPLETE, witness=1), b"copy", engine="rocksdb", place="", boot=""
+        LastRun("memory", COMPLETE, write_counter=1), b"copy", engine="rocksdb", place="", boot=""
     )
 
-    assert (start.newer_members(stored), start.witness) == (b"copy", 0)
+    assert (start.newer_members(stored), start.write_counter) == (b"copy", 0)

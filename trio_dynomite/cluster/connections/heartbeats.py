@@ -34,7 +34,7 @@ class Heartbeats:
     def beat(self) -> None:
         """Check each peer that is awake, and ping it or let it sleep."""
         self.roster.neighbours.look(self.roster.keyspace.rng.random)
-        self.timekeeper.call_witnesses()
+        self.timekeeper.call_clock_references()
         for peer in list(self.roster.awake):
             if (link := self.detector.check(peer)) is None:
                 continue

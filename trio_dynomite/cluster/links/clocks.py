@@ -22,7 +22,7 @@ PROMPT_S = 0.25
 """An answer within this time is prompt: it measures the clock, not the delay."""
 FAR_S = 0.5
 """The longest round trip to another datacenter that counts as its distance, not as a delay."""
-WITNESSES, JURY = 2, 8
+CLOCK_REFERENCES, JURY = 2, 8
 """With how many other clocks a node compares its own at least: always, and while they disagree."""
 _SIGNS = 5
 """Heartbeats of which the one with the largest offset counts."""
@@ -113,10 +113,11 @@ class Clocks:
                 clock.heard(their_ms, mono_s, is_prompt=is_prompt)
             self._readings = []
 
-    def look(self, now_ms: int, mono_s: float, witnesses: Container[str] = ()) -> bool:
+    def look(self, now_ms: int, mono_s: float, clock_references: Container[str] = ()) -> bool:
         """Compare this node's clock, which reads `now_ms`, with the others; whether `is_off` has changed.
 
-        `witnesses` only count for the median: the other replicas of this node's keys may not hear them."""
+        `clock_references` only count for the median: the other replicas of this node's keys may not hear
+        them."""
         own_ms, others_ms = now_ms - int(mono_s * 1000), [one.ms for one in self._offsets.values()]
         verdict = judge(own_ms, others_ms, self.drift_max_ms)
         self.is_disputed = any([abs(other_ms - own_ms) > self.drift_max_ms for other_ms in others_ms])
@@ -124,7 +125,7 @@ class Clocks:
         before, limit = self.is_off, self.drift_max_ms // (2 if self.is_off else 1)
         self.is_off = abs(self.beyond_ms) > limit
         if not self.is_off:
-            followed = [one.ms for name, one in self._offsets.items() if name not in witnesses]
+            followed = [one.ms for name, one in self._offsets.items() if name not in clock_references]
             self._follow_ms = max([own_ms, *[ms for ms in followed if ms <= verdict.follow_ms]])
         return self.is_off is not before
 

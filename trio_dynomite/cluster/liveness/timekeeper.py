@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from attrs import define
 
-from trio_dynomite.cluster.links.clocks import FAR_S, JURY, PROMPT_S, WITNESSES, Clocks
+from trio_dynomite.cluster.links.clocks import CLOCK_REFERENCES, FAR_S, JURY, PROMPT_S, Clocks
 from trio_dynomite.cluster.liveness.leases import Leases
 from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.data.stamp import horizon_at, milliseconds
@@ -64,8 +64,8 @@ class Timekeeper:
     def look_at_clocks(self) -> None:
         """Stop being primary and serving reads while this node's clock is wrong."""
         clocks = self.clocks
-        witnesses = {peer.name for peer in self.roster.awake if not peer.is_neighbour}
-        if clocks.look(self.roster.turn.now_ms, self.roster.turn.mono_s, witnesses):
+        clock_references = {peer.name for peer in self.roster.awake if not peer.is_neighbour}
+        if clocks.look(self.roster.turn.now_ms, self.roster.turn.mono_s, clock_references):
             what = "clock.off" if clocks.is_off else "clock.right_again"
             self.roster.log(what, ahead_ms=clocks.beyond_ms, limit="timeouts.max_clock_drift")
             if clocks.is_off and self.roster.own.state is NodeState.NORMAL:
@@ -96,10 +96,10 @@ class Timekeeper:
         if stamp_ms - self.roster.turn.now_ms <= self.roster.settings.clock_drift_max_ms:
             self.roster.keyspace.clock.observe(horizon_at(stamp_ms))
 
-    def call_witnesses(self) -> None:
+    def call_clock_references(self) -> None:
         """Keep enough links to tell whose clock is wrong."""
         neighbours = self.roster.neighbours
-        lacking = (JURY if self.clocks.is_disputed else WITNESSES) - len(neighbours.chosen)
+        lacking = (JURY if self.clocks.is_disputed else CLOCK_REFERENCES) - len(neighbours.chosen)
         others = (peer for peer in neighbours.in_turn if peer.is_up and not peer.is_neighbour)
         for peer in islice(others, max(0, lacking)):
             neighbours.call(peer)

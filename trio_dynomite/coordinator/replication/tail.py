@@ -24,7 +24,7 @@ class UncommittedTail:
     keys: dict[bytes, None]
     spans: Spans
     """Those of the replica set on which they were made."""
-    witnesses: frozenset[str]
+    replicas: frozenset[str]
     """The names of that replica set's nodes in this datacenter."""
     since: int
     """A clock at which this node was certainly the primary, before the writes."""
@@ -72,15 +72,15 @@ class UncommittedTail:
     @classmethod
     def read(cls, packed: list[Any]) -> UncommittedTail:
         """Decode what `packed` has returned."""
-        keys, spans, witnesses, *rest = packed
-        return cls(dict.fromkeys(keys), union(map(tuple, spans)), frozenset(witnesses), *rest)
+        keys, spans, replicas, *rest = packed
+        return cls(dict.fromkeys(keys), union(map(tuple, spans)), frozenset(replicas), *rest)
 
     def packed(self) -> list[Any]:
         """Encode what must survive a restart."""
         return [
             list(self.keys),
             self.spans,
-            sorted(self.witnesses),
+            sorted(self.replicas),
             self.since,
             self.until,
             self.is_overruled,
@@ -93,7 +93,7 @@ class UncommittedTail:
         return UncommittedTail(
             self.keys | later.keys,
             union(self.spans + later.spans),
-            self.witnesses | later.witnesses,
+            self.replicas | later.replicas,
             min(self.since, later.since),
             max(self.until, later.until),
             self.is_overruled or later.is_overruled,
@@ -109,7 +109,7 @@ class UncommittedTail:
     @property
     def groups(self) -> set[frozenset[str]]:
         """The former and the present sets of replicas. To keep the writes, each needs a majority."""
-        return {self.witnesses, *[frozenset(replica_set.local_names) for replica_set in self.replica_sets]}
+        return {self.replicas, *[frozenset(replica_set.local_names) for replica_set in self.replica_sets]}
 
     @property
     def is_moved(self) -> bool:

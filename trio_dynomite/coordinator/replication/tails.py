@@ -174,7 +174,7 @@ class UncommittedTails:
         is_unstored = self.roster.store.health.has_unstored
         spare = [sum([peer.is_open for peer in one.copies]) - one.others_needed for one in tail.replica_sets]
         needed = 1 if is_unstored else 0  # in place of this node
-        return (len(tail.witnesses) > RACKS or is_unstored) and all([count < needed for count in spare])
+        return (len(tail.replicas) > RACKS or is_unstored) and all([count < needed for count in spare])
 
     def _wake(self) -> None:
         waiting, self._waiting = self._waiting, []
@@ -203,7 +203,7 @@ class UncommittedTails:
 
     def _judges(self, tail: UncommittedTail) -> list[Peer]:
         """Return the other present and former replicas that are members."""
-        names = [name for one in tail.replica_sets for name in one.local_names] + sorted(tail.witnesses)
+        names = [name for one in tail.replica_sets for name in one.local_names] + sorted(tail.replicas)
         return [self.roster.peers[name] for name in dict.fromkeys(names) if name in self.roster.peers]
 
     def _are_enough(
@@ -317,21 +317,21 @@ class UncommittedTails:
         is_stuck = tail.attempts >= _ATTEMPTS and len(willing) < len(verdicts)
         prefers_all = (tail.is_moved or is_unstored or is_stuck or tail.is_overruled) and not rivals
         keepers = willing
-        if silent and len(tail.witnesses) <= RACKS:
+        if silent and len(tail.replicas) <= RACKS:
             # If two had to accept, one could do so while the other writes with the silent replica.
             keepers = [peer for peer in willing if self._are_enough(tail, [peer])]
         if is_unstored and not self._are_enough(tail, keepers, counts_itself=False):
             keepers = []
         if copied := [peer for peer, verdict in verdicts.items() if verdict.has_copied]:
             self._fetch(tail, [min(copied, key=rivals.__contains__)])
-        elif not silent and tail.witnesses <= with_data and (prefers_all or not willing):
+        elif not silent and tail.replicas <= with_data and (prefers_all or not willing):
             tail.rivals = [peer.node.id for peer in rivals]
             self._fetch(tail, list(verdicts))
         elif is_stuck and not silent and not tail.is_moved and _have_committed(tail, _sources(verdicts)):
             self._fetch(tail, _sources(verdicts))
         elif keepers and self._are_enough(tail, keepers) and not tail.is_overruled:
             self._offer(tail, keepers)
-        elif not (silent or tail.witnesses <= with_data) and (not willing or tail.attempts >= _ATTEMPTS):
+        elif not (silent or tail.replicas <= with_data) and (not willing or tail.attempts >= _ATTEMPTS):
             self._end(tail, "doubt.kept")  # these records may be the last copy of acknowledged writes
         self._count_attempt(tail, verdicts)
 

@@ -23,7 +23,7 @@ from attrs import define, field
 from trio_dynomite.errors import ProtocolError
 from trio_dynomite.protocol.replies import bulk_array
 from trio_dynomite.storage.redis.forcing import adds_data, script_of, split
-from trio_dynomite.storage.redis.witness import Witness
+from trio_dynomite.storage.redis.write_counter import WriteCounter
 from trio_dynomite.storage.servers.handshake import failed, packed
 from trio_dynomite.storage.usage import NO_EVICTION
 
@@ -59,7 +59,7 @@ class Room:
     """The limit and policy of a managed server that is not told this limit, so that it never evicts."""
     on_measured: Callable[[], None] = lambda: None
     on_lost: Callable[[], None] = lambda: None
-    witness: Witness = field(init=False)
+    write_counter: WriteCounter = field(init=False)
     used: int = 0
     counted: int = 0
     """The part of it that counts for eviction."""
@@ -99,7 +99,7 @@ class Room:
     """The bytes of the writes with data that were forced since the server last had room."""
 
     def __attrs_post_init__(self) -> None:
-        self.witness = Witness(self._miss_witness)
+        self.write_counter = WriteCounter(self._miss_write_counter)
 
     @property
     def evicts(self) -> bool:
@@ -204,7 +204,7 @@ class Room:
         if self.lost:
             self.on_lost()
 
-    def _miss_witness(self) -> None:
+    def _miss_write_counter(self) -> None:
         """End the session. If the server may have evicted the note, it ends as after any eviction."""
         if not self.evicts or self.managed is not None or self.only_volatile:
             raise ProtocolError(_REPLACED)

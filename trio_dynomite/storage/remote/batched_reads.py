@@ -52,8 +52,8 @@ class BatchedReader(RemoteStore):
         checks: list[Callable[[Reply], None]] = []
         if (room := self.room) is not None:
             # A primary that took flushed keys for absent would overwrite them on all replicas.
-            witness = room.witness.request(), room.witness.check
-            for asking, check in (witness, (self._evictions_request(), room.note_evictions)):
+            write_counter = room.write_counter.request(), room.write_counter.check
+            for asking, check in (write_counter, (self._evictions_request(), room.note_evictions)):
                 if asking is not None:
                     request += asking
                     checks.append(check)

@@ -137,13 +137,13 @@ class Outcome:
     """A request that cleans up after it."""
 
 
-WITNESS = b"W"
+WRITE_COUNTER = b"W"
 """The name of a note with a number that rises with the writes. A flushed server lacks it, and an older copy
 of the data has a lower one."""
 
 
-class Witness(Protocol):
-    """Watches the note `WITNESS`. Both replies raise ProtocolError if the server's data was replaced."""
+class WriteCounter(Protocol):
+    """Watches the note `WRITE_COUNTER`. Both replies raise ProtocolError if the data was replaced."""
 
     value: int
     """The last one that the server has confirmed; 0 if none."""
@@ -174,7 +174,7 @@ class Room(Protocol):
     """Called when the server has evicted keys by itself."""
 
     @property
-    def witness(self) -> Witness:
+    def write_counter(self) -> WriteCounter:
         """It is here because a server that evicts may evict that note, too."""
 
     @property

@@ -23,7 +23,7 @@ from trio_dynomite.storage.metadata import Item
 from trio_dynomite.storage.remote.batched import FLUSH_STAMP, UNCOMMITTED, BatchedStore
 from trio_dynomite.storage.remote.cache import Entry
 from trio_dynomite.storage.remote.calendar import ServerCalendar
-from trio_dynomite.storage.remote.driver import WITNESS, Head, Reply, Was
+from trio_dynomite.storage.remote.driver import WRITE_COUNTER, Head, Reply, Was
 from trio_dynomite.storage.remote.slots import NO_KEYS, ListedSlot, Look, counted_as
 from trio_dynomite.storage.store import Store
 
@@ -116,9 +116,9 @@ class ListedStore(BatchedStore):
     def _begin(self, then: Callable[[], None], notes: dict[bytes, bytes]) -> None:
         self.metadata.load({item: notes.get(name, b"") for item, name in _METADATA.items()})
         has_restarted = notes.get(_SERVER_RUN, self.server_run) != self.server_run
-        self.start = self.start.on_server(int(notes.get(WITNESS, 0)), has_restarted=has_restarted)
+        self.start = self.start.on_server(int(notes.get(WRITE_COUNTER, 0)), has_restarted=has_restarted)
         if self.room is not None:
-            self.room.witness.value = int(notes.get(WITNESS, 0))
+            self.room.write_counter.value = int(notes.get(WRITE_COUNTER, 0))
         # GC horizons that were written after another program's flush would make the lost keys look deleted.
         was_flushed = self.start.may_lack_writes and not self.metadata.identity
         for name, value in notes.items():
@@ -251,7 +251,7 @@ class ListedStore(BatchedStore):
             return
         self._waiting[slot] = [look]
         if not self._has_listed:  # a peer may drop the keys that a listing lacks
-            self._check_witness()
+            self._check_write_counter()
         self.records[slot].changes, self._has_listed = {}, True
         listed = self._taking(self.records[slot].size, partial(self._listed, slot))
         self.ask(self.driver.heads(slot), self.driver.listed, listed)
@@ -446,8 +446,8 @@ class ListedStore(BatchedStore):
         self.expiry_index.send()
 
     def _take_notes(self, names: list[bytes]) -> list[bytes]:
-        if _METADATA[Item.IDENTITY] in names:  # so every session has a witness, even one without writes
-            self._advance_witness()
+        if _METADATA[Item.IDENTITY] in names:  # so every session has a write counter, even one without writes
+            self._advance_write_counter()
         return super()._take_notes(names)
 
     def _rebuild(self, slot: int, flush_stamp: int) -> None:

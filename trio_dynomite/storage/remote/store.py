@@ -69,8 +69,8 @@ class RemoteStore(Store):
     """For locked keys, what to call when all of their changes are on the server."""
     _commits: deque[Commit] = field(factory=deque)
     """Commits that the server has not confirmed, in order."""
-    _witnessed: int = 0
-    """The value of `sent` when the witness was last advanced."""
+    _counted: int = 0
+    """The value of `sent` when the write counter was last advanced."""
 
     def __attrs_post_init__(self) -> None:
         super().__attrs_post_init__()
@@ -337,27 +337,31 @@ class RemoteStore(Store):
         """Check now and then how much room the server has."""
         if self.room is not None and (request := self.room.request(now_s)) is not None:
             self.ask(request, self.room.received, lambda _: None)
-            if self.sent > self._witnessed:
-                self._advance_witness()
+            if self.sent > self._counted:
+                self._advance_write_counter()
             else:
-                self._check_witness()
+                self._check_write_counter()
         self._judge()
 
     @property
-    def witness(self) -> int:
+    def write_counter(self) -> int:
         """As in `Store`."""
-        return 0 if self.room is None else self.room.witness.value
+        return 0 if self.room is None else self.room.write_counter.value
 
-    def _advance_witness(self) -> None:
-        """Make the server's data differ from all earlier copies of it. That checks the witness, too."""
-        self._witnessed = self.sent
+    def _advance_write_counter(self) -> None:
+        """Make the server's data differ from all earlier copies of it. That checks the write counter, too."""
+        self._counted = self.sent
         if self.room is not None:
-            self.ask(self.room.witness.advance_request(), self.room.witness.note_advance, lambda _: None)
+            self.ask(
+                self.room.write_counter.advance_request(),
+                self.room.write_counter.note_advance,
+                lambda _: None,
+            )
 
-    def _check_witness(self) -> None:
+    def _check_write_counter(self) -> None:
         """End the session before any later reply, if another program has replaced the server's data."""
-        if self.room is not None and (request := self.room.witness.request()) is not None:
-            self.ask(request, self.room.witness.check, lambda _: None)
+        if self.room is not None and (request := self.room.write_counter.request()) is not None:
+            self.ask(request, self.room.write_counter.check, lambda _: None)
 
     def _judge(self) -> None:
         """Update the reason for refusing writes."""

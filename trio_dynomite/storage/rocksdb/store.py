@@ -366,7 +366,7 @@ class RocksStore(Store):
         self.writes = self._book.writes
 
     @property
-    def witness(self) -> int:
+    def write_counter(self) -> int:
         """As in `Store`. It covers no write whose reply waits for a sync."""
         return self.disk.sequence if self.gate is None else self._synced_sequence
 

@@ -12,10 +12,12 @@ from trio_dynomite.storage.start import Start
 pytestmark = pytest.mark.usefixtures("few_slots")
 
 
-def begun(wire: SyncConnection, *, may_lack_writes: bool = False, earlier_witness: int = 0) -> ListedStore:
+def begun(
+    wire: SyncConnection, *, may_lack_writes: bool = False, earlier_write_counter: int = 0
+) -> ListedStore:
     store = RemoteNode(wire).store
     assert isinstance(store, ListedStore)
-    store.room, store.start = Room(), Start(may_lack_writes, witness=earlier_witness)
+    store.room, store.start = Room(), Start(may_lack_writes, write_counter=earlier_write_counter)
     store.begin(lambda: None)
     wire.pump()
     return store
@@ -84,10 +86,10 @@ def test_redis_that_reloads_older_data_disconnects_the_store_and_counts_as_data_
     with pytest.raises(AssertionError, match="swapped or reloaded"):
         wire.pump()
     wire.ask_anew("PING")
-    after = begun(wire, earlier_witness=store.witness)
+    after = begun(wire, earlier_write_counter=store.write_counter)
     assert after.start.has_lost_data
     assert after.start.may_lack_writes
-    assert not begun(wire, earlier_witness=after.witness).start.has_lost_data
+    assert not begun(wire, earlier_write_counter=after.write_counter).start.has_lost_data
 
 
 def test_external_flushdb_is_detected_although_the_store_writes_a_new_identity(wire: SyncConnection) -> None:
@@ -116,7 +118,7 @@ def test_gc_horizons_stored_after_an_external_flush_are_ignored(wire: SyncConnec
 def test_evicted_flush_marker_delays_the_reconnect_until_redis_has_free_memory() -> None:
     room = Room(limit=100, policy="allkeys-lru")
 
-    room.witness.check(b"$-1\r\n")
+    room.write_counter.check(b"$-1\r\n")
 
     assert not room.needs_new_session
     room.received(b"used_memory:1\r\nmaxmemory:100\r\nmaxmemory_policy:allkeys-lru\r\n")
@@ -131,7 +133,7 @@ def test_pending_identity_write_increments_the_flush_marker_only_once(
     store = identified(wire)
     store.fetch([b"key"], lambda: None)
     wire.pump()
-    before = store.witness
+    before = store.write_counter
     store.put(store.slot_of(b"key"), b"key", 1 << 80, b"sent", 0)
     store.commit()
     store.put(store.slot_of(b"key"), b"key", 1 << 81, b"waits", 0)
@@ -143,4 +145,4 @@ def test_pending_identity_write_increments_the_flush_marker_only_once(
         store.commit()
         wire.pump()
 
-    assert (store.witness, begun(wire).metadata.identity) == (before + 1, b"cluster with news")
+    assert (store.write_counter, begun(wire).metadata.identity) == (before + 1, b"cluster with news")

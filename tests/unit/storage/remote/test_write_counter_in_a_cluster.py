@@ -57,7 +57,7 @@ def test_simulator_detects_an_endless_loop_of_flush_marker_writes(
 
     def advance_and_commit(store: ListedStore) -> None:
         if _METADATA[Item.IDENTITY] in store._notes:
-            store._advance_witness()
+            store._advance_write_counter()
         commit(store)
 
     monkeypatch.setattr(ListedStore, "commit", advance_and_commit)

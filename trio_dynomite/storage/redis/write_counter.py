@@ -5,13 +5,13 @@ from collections.abc import Callable
 from attrs import define
 
 from trio_dynomite.storage.redis.layout import NOTES
-from trio_dynomite.storage.remote.driver import WITNESS
+from trio_dynomite.storage.remote.driver import WRITE_COUNTER
 from trio_dynomite.storage.servers.handshake import failed, packed
 
 
 @define(eq=False)
-class Witness:
-    """Implements `remote.driver.Witness`. An error in a reply means nothing."""
+class WriteCounter:
+    """Implements `remote.driver.WriteCounter`. An error in a reply means nothing."""
 
     on_missed: Callable[[], None]
     value: int = 0
@@ -20,7 +20,7 @@ class Witness:
 
     def request(self) -> bytes | None:
         """Return the request for the note, if there is one."""
-        return packed("HGET", NOTES, WITNESS) if self.value else None
+        return packed("HGET", NOTES, WRITE_COUNTER) if self.value else None
 
     def check(self, reply: bytes) -> None:
         """Take the reply."""
@@ -30,7 +30,7 @@ class Witness:
     def advance_request(self) -> bytes:
         """Return the request that increments the note."""
         self._advances += 1
-        return packed("HINCRBY", NOTES, WITNESS, 1)
+        return packed("HINCRBY", NOTES, WRITE_COUNTER, 1)
 
     def note_advance(self, reply: bytes) -> None:
         """Take the new value, which must follow the last one."""
