@@ -169,7 +169,7 @@ def main() -> None:
         wait_for(ports)
         while len((plan := operator.run("rebalance", "--wait"))["nodes"]) < options.nodes:
             pass
-        while sum(held_keys(ports)) > RACKS * options.keys:  # the former owners free their keys
+        while sum(held_keys(ports)) > RACKS * options.keys:  # the previous owners free their keys
             time.sleep(0.2)
         report(plan, (grown := sent_bytes(ports)) - before)
 

@@ -12,9 +12,9 @@ from attrs import field, frozen
 _ID_MAX = 0xFFFF_FF00
 Replicas = tuple[tuple[str, tuple[str, ...]], ...]
 """Each datacenter, with the names of its replicas."""
-FormerRange = tuple[int, int, Replicas]
+PreviousRange = tuple[int, int, Replicas]
 """A range of an earlier ring: its first slot, its last slot and its replicas."""
-PastRing = tuple[int, tuple[FormerRange, ...]]
+PastRing = tuple[int, tuple[PreviousRange, ...]]
 """When a node began to serve with a ring, in milliseconds, and its ranges."""
 
 

@@ -28,7 +28,7 @@ from trio_dynomite.cluster.replica_state import ALL_SLOTS, RangeState, ReplicaSt
 from trio_dynomite.coordinator.routing.joint_quorum import lacking_for_quorum
 from trio_dynomite.protocol.calls import Progress
 from trio_dynomite.topology import changes, steps
-from trio_dynomite.topology.cluster_map import FORMER, OWNED, ClusterMap, Layout, Share, stretches
+from trio_dynomite.topology.cluster_map import OWNED, PREVIOUS, ClusterMap, Layout, Share, stretches
 
 SIZE = int(os.environ.get("MODEL_SIZE", "2"))
 STALE, ABSENT, UNCOPIED, DELETED, STUCK = (
@@ -38,15 +38,15 @@ STALE, ABSENT, UNCOPIED, DELETED, STUCK = (
     "the last copy of a write is deleted",
     "the move cannot end",
 )
-COPY, LEAVE, FORMERS, GATE, SOURCE, RECOVER, LAST_COPY, HAND_OVER = (
+COPY, LEAVE, PREVIOUS_OWNERS, GATE, SOURCE, RECOVER, LAST_COPY, HAND_OVER = (
     "a rack switches when its learners have copied",
-    "quorums wait until most former replicas have moved, and were read",
-    "an initial sync reads the former replicas",
+    "quorums wait until most previous replicas have moved, and were read",
+    "an initial sync reads the previous replicas",
     "no write runs on a MISSING range",
     "a MISSING range waits for a complete copy",
     "a node that has lost writes counts when it has read enough replicas",
     "a node that may have the last copy keeps its slots",
-    "a former owner deletes only what the replicas have",
+    "a previous owner deletes only what the replicas have",
 )
 Ring = frozenset[str]
 """The replicas of the range, which is slot 0."""
@@ -116,10 +116,10 @@ class Node(NamedTuple):
     holds: bool = False
     """As `DataRing.held`."""
     ring: Ring = FIRST
-    formers: frozenset[Ring] = frozenset()
+    joint_quorums: frozenset[Ring] = frozenset()
     serves: bool = True
     has_copied: bool = False
-    has_read_formers: bool = False
+    has_read_previous_owners: bool = False
 
     @property
     def counts(self) -> bool:
@@ -128,10 +128,10 @@ class Node(NamedTuple):
     @property
     def has_left(self) -> bool:
         """As `ReplicaSet.has_left`."""
-        return self.has_read_formers or not self.formers
+        return self.has_read_previous_owners or not self.joint_quorums
 
     def is_new(self, name: str) -> bool:
-        return any(name not in former for former in self.formers)
+        return any(name not in joint for joint in self.joint_quorums)
 
 
 def at_first(name: str) -> Node:
@@ -169,10 +169,10 @@ class State(NamedTuple):
     def looked_back(self) -> "State":
         """As `ReplicaSet._look_back`, as early as possible."""
         state = self
-        for node in [one for one in self.nodes if one.formers]:
+        for node in [one for one in self.nodes if one.joint_quorums]:
             synced = [one.name for one in self.nodes if one.ring_digest == node.ring and one.data.is_complete]
             if not any(map(node.is_new, node.ring.difference(synced))) and node.has_left:
-                state = state.with_node(node, formers=frozenset(), has_read_formers=False)
+                state = state.with_node(node, joint_quorums=frozenset(), has_read_previous_owners=False)
         return state
 
 
@@ -303,12 +303,16 @@ class Model:
             yield "a step" if ring_of(following) == ring else "a rack switches", state.with_map(following)
 
     def hear(self, state: State, node: Node) -> Events:
-        """As `InitialSync.ring_changed` and `Formers.of`."""
+        """As `InitialSync.ring_changed` and `PreviousRing.of`."""
         for ring in state.rings[state.rings.index(node.ring) + 1 :] if node.name != state.away else ():
             missing = ALL_SLOTS if node.name in ring and not node.holds else ()
             data = node.data.ring_changed(missing, {0} if missing else set(), is_serving=node.serves)
             after = state.with_node(
-                node, ring=ring, formers=node.formers | {node.ring}, data=data, has_read_formers=False
+                node,
+                ring=ring,
+                joint_quorums=node.joint_quorums | {node.ring},
+                data=data,
+                has_read_previous_owners=False,
             )
             yield f"{node.name} hears", after
 
@@ -336,9 +340,9 @@ class Model:
         ):
             return
         is_replica = node.name in node.ring
-        holders = node.ring.union(*node.formers) if node.serves else names(state.nodes)
-        holders |= ring_of(state.cluster_map, FORMER) if node.data.is_recovering else NOBODY
-        holders = (node.ring if self.without == FORMERS else holders) if is_replica else NOBODY
+        holders = node.ring.union(*node.joint_quorums) if node.serves else names(state.nodes)
+        holders |= ring_of(state.cluster_map, PREVIOUS) if node.data.is_recovering else NOBODY
+        holders = (node.ring if self.without == PREVIOUS_OWNERS else holders) if is_replica else NOBODY
         read = [one for one in state.up() if one.name in holders]
         is_missing = is_replica and node.data.of(ALL_SLOTS) is RangeState.MISSING
         if any(one.ring_digest != node.ring for one in read) or (is_missing and self.without != SOURCE):
@@ -346,7 +350,7 @@ class Model:
         data, members = node.data.completed(), names(state.nodes)
         if data.is_recovering:
             unsure = members - names(state.up()) | {node.name}
-            rings = [one for one in (node.ring, ring_of(state.cluster_map, FORMER)) if node.name in one]
+            rings = [one for one in (node.ring, ring_of(state.cluster_map, PREVIOUS)) if node.name in one]
             waits = any(is_majority(unsure, one) for one in rings) and self.without != RECOVER
             data = data if waits else data.recovered(were_most_recovering=False)
             data = data.judged("it may have lost writes" if waits else None, will_count_soon=False)
@@ -354,8 +358,10 @@ class Model:
         moved = [
             one.name for one in state.up() if one.ring_digest == node.ring and (one.counts or one is node)
         ]
-        has_read = bool(node.formers) and all(is_majority(moved, one & members) for one in node.formers)
-        yield f"{node.name} syncs", state.with_node(after, serves=True, has_read_formers=has_read)
+        has_read = bool(node.joint_quorums) and all(
+            is_majority(moved, one & members) for one in node.joint_quorums
+        )
+        yield f"{node.name} syncs", state.with_node(after, serves=True, has_read_previous_owners=has_read)
 
     def hand_over(self, state: State, node: Node) -> Events:
         if node.name in node.ring or node.data.learned or not (node.serves and node.data.is_complete):
@@ -406,7 +412,7 @@ def test_a_move_keeps_a_write_whose_two_replicas_fail(scenario: str, faults: str
     [
         (Model("replace", without=COPY), UNCOPIED),
         (Model("replace", without=LEAVE), STALE),
-        (Model("replace", "absence", FORMERS), STALE),
+        (Model("replace", "absence", PREVIOUS_OWNERS), STALE),
         (Model("replace", "loss", GATE), ABSENT),
         (Model("forget a rack", "loss absence", SOURCE), ABSENT),
         (Model("stay", "loss absence", RECOVER), STALE),

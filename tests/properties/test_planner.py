@@ -40,7 +40,7 @@ def stepped(cluster_map: ClusterMap) -> ClusterMap:
 
 def finished(cluster_map: ClusterMap) -> ClusterMap:
     while (following := stepped(cluster_map)) is not cluster_map:
-        assert len({one.place for one in following.shares if one.former != one.tokens}) <= 1
+        assert len({one.place for one in following.shares if one.previous != one.tokens}) <= 1
         cluster_map = following
     assert not cluster_map.is_moving
     return cluster_map

@@ -41,7 +41,7 @@ def test_added_racks_with_seeds_make_no_quorum_without_the_former_one(before_see
     "starts",
     ["start a1 d1 e1", "start a1; wait 5; start d1 e1", "start a1; wait 5; start d1 e1; wait 8; restart a1"],
 )
-def test_racks_that_only_their_own_file_adds_wait_for_the_former_quorum(starts: str) -> None:
+def test_racks_that_only_their_own_file_adds_wait_for_the_previous_quorum(starts: str) -> None:
     story = check(f"{A1_MISSES_WRITES}; edit {FIVE}; set cluster.seeds ''; end", settings=QUORUM_WRITES)
     story.stage.cluster.edit("a1 b1 c1", on="a1 b1 c1")
 
@@ -97,14 +97,14 @@ def test_racks_join_when_the_voters_that_have_died_in_memory_are_forgotten() -> 
 
 
 @pytest.mark.parametrize("added", ["d1", "d1 e1"])
-def test_added_racks_do_not_let_the_former_quorum_be_forgotten(added: str) -> None:
+def test_added_racks_do_not_let_the_previous_quorum_be_forgotten(added: str) -> None:
     cluster = waiting_for_b1_and_c1(added)
 
     assert list(filter(cluster.accepts_clients, cluster.running)) == ["a1"]
     assert "start b1 or c1" in cluster.ask("a1", "CLUSTER FORGET b1")
 
 
-def test_a_node_of_another_datacenter_does_not_let_the_former_quorum_be_forgotten() -> None:
+def test_a_node_of_another_datacenter_does_not_let_the_previous_quorum_be_forgotten() -> None:
     story = check(
         f"kill x1; {A1_MISSES_WRITES}; edit {FIVE} x1; start a1 d1 e1 x1; wait 8; end",
         nodes="a1 b1 c1 x1",
@@ -121,7 +121,7 @@ def test_a_replica_that_lost_writes_does_not_let_the_last_writer_be_forgotten() 
         assert "may have acknowledged writes" in cluster.ask(name, "CLUSTER FORGET b1")
 
 
-def test_the_first_map_waits_for_the_former_quorum_that_it_removes() -> None:
+def test_the_first_map_waits_for_the_previous_quorum_that_it_removes() -> None:
     cluster = waiting_for_b1_and_c1("d1 e1")
 
     reply = cluster.admin("a1", "/api/plan", remove="b1,c1", whole_racks=True)
@@ -138,7 +138,7 @@ def test_the_removal_of_the_last_writer_waits_for_it() -> None:
 
 
 @WITH_AND_WITHOUT_SEEDS
-def test_replica_that_lost_writes_does_not_count_for_the_former_quorum(settings: dict) -> None:
+def test_replica_that_lost_writes_does_not_count_for_the_previous_quorum(settings: dict) -> None:
     check(
         f"{WAITING_FOR_B1}; {refused('a1 c1 d1 e1')}; start b1; wait 5; read a1 c1 d1 e1; end",
         settings=settings,
@@ -172,7 +172,7 @@ def test_added_replicas_read_a_drained_former_one(settings: dict) -> None:
     )
 
 
-def test_a_wiped_replica_that_began_alone_learns_the_former_quorum() -> None:
+def test_a_wiped_replica_that_began_alone_learns_the_previous_quorum() -> None:
     check(f"""
         wait 2; kill c1; wait 2; write a1; wait 2; kill; wipe a1; edit {FIVE}
         start a1; wait 5; start c1 d1 e1; wait 5; expect-refused a1

@@ -18,7 +18,7 @@ def with_keys(nodes, settings=None):
 
 
 def settle(cluster):
-    """Wait until all moves have ended, and former owners have handed their keys over."""
+    """Wait until all moves have ended, and previous owners have handed their keys over."""
 
     def has_only_own_keys(node):
         return all([node in cluster.replicas(node, key) for key in cluster.stored_keys(node) & set(KEYS)])
@@ -58,7 +58,7 @@ def test_a_backup_from_before_the_first_map_accepts_a_node_that_has_joined_its_r
     )
 
 
-def test_keys_of_one_former_owner_do_not_mark_the_range_of_another_as_complete():
+def test_keys_of_one_previous_owner_do_not_mark_the_range_of_another_as_complete():
     check(
         f"""
         backup old a1 a3; rebalance a3=9; settle; wait 3

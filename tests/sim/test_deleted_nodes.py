@@ -121,7 +121,7 @@ def test_one_wrong_file_deletes_no_node() -> None:
     assert "rebalance" not in str(story.stage.cluster.status("b1")["problems"])
 
 
-def test_a_node_with_the_new_list_does_not_wait_for_unknown_writes_of_the_former_ring() -> None:
+def test_a_node_with_the_new_list_does_not_wait_for_unknown_writes_of_the_previous_ring() -> None:
     steps = "kill a2; edit a1 b1 c1; restart a1; wait 5; isolate b1; end"
     story = check(steps, nodes="a1 a2 b1 c1", storage="memory")
     replies = story.stage.cluster.ask_each("c1", [f"SET key:{number} v" for number in range(40)])
@@ -222,7 +222,7 @@ def test_a_replica_that_lost_writes_copies_all_its_slots_from_a_node_with_the_fo
     assert {"v", None}.intersection(cluster.ask_each("a1", [f"GET {key}" for key in keys])) == {"v"}
 
 
-def test_a_deleted_datacenter_does_not_count_for_the_former_ring() -> None:
+def test_a_deleted_datacenter_does_not_count_for_the_previous_ring() -> None:
     check("kill; edit a1 b1 c1; start a1 b1; wait 5; read a1; end", nodes="a1 b1 c1 x1 y1")
 
 

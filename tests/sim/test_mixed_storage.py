@@ -77,7 +77,7 @@ def test_a_new_rack_does_not_end_the_wait_for_a_stopped_disk(first: str, second:
 
 @pytest.mark.parametrize("edited", ["a1 b2 b1", "a1 b2"])
 @pytest.mark.parametrize("gap_s", [0, 4])
-def test_nodes_wait_for_the_former_replica_with_a_disk_and_not_the_one_in_memory(
+def test_nodes_wait_for_the_previous_replica_with_a_disk_and_not_the_one_in_memory(
     edited: str, gap_s: float
 ) -> None:
     steps = (
@@ -110,7 +110,7 @@ def test_a_node_in_memory_keeps_its_ring_although_its_list_is_wrong() -> None:
     story.then("restart a2; wait 5; expect-keys a2 some")
 
 
-def test_nodes_in_memory_that_have_copied_their_former_ranges_again_are_a_source() -> None:
+def test_nodes_in_memory_that_have_copied_their_previous_ranges_again_are_a_source() -> None:
     with_disks("c", "edit a1 a2 b1 b2; start a2 b2; wait 4; restart a1; wait 6; restart b1; wait 6; read a2")
 
 

@@ -24,7 +24,7 @@ def with_keys(nodes="a1 b1 c1", settings=None):
 
 
 def settle(cluster):
-    """Wait until all moves have ended, and former owners have handed their keys over."""
+    """Wait until all moves have ended, and previous owners have handed their keys over."""
 
     def has_only_own_keys(node):
         return all([node in cluster.replicas(node, key) for key in cluster.stored_keys(node) & set(KEYS)])

@@ -1,4 +1,4 @@
-"""A node whose place in `[[nodes]]` has changed serves its former ranges until it has copied the new ones."""
+"""A node whose place in `[[nodes]]` has changed serves its old ranges until it has copied the new ones."""
 
 import pytest
 
@@ -60,7 +60,7 @@ def test_nodes_are_reordered_one_restart_after_the_other() -> None:
     )
 
 
-def test_a_node_keeps_its_range_while_the_former_owner_of_its_new_one_is_down() -> None:
+def test_a_node_keeps_its_range_while_the_previous_owner_of_its_new_one_is_down() -> None:
     story = check("end", nodes="a1 a2")
     cluster = story.stage.cluster
     own = [key for key in cluster.stored_keys("a1") if cluster.ask("a1", f"EXISTS {key}")]
@@ -86,7 +86,7 @@ def test_a_range_that_has_moved_between_two_backups_needs_an_accepted_loss(is_un
 
 
 @pytest.mark.parametrize("restarted", ["", "a3", "a1 a2 a3"])
-def test_an_added_node_waits_for_a_range_that_its_restored_former_owner_lacks(restarted: str) -> None:
+def test_an_added_node_waits_for_a_range_that_its_restored_previous_owner_lacks(restarted: str) -> None:
     before_its_first_snapshot = f"kill {restarted}; wipe a3; start; wait 10" if restarted else ""
     check(
         f"""
@@ -97,7 +97,7 @@ def test_an_added_node_waits_for_a_range_that_its_restored_former_owner_lacks(re
     )
 
 
-def test_a_wiped_former_owner_is_no_source() -> None:
+def test_a_wiped_previous_owner_is_no_source() -> None:
     check(
         """
         kill; wipe a1; edit a2 a1 b1; start a2; wait 5; start a1; wait 5

@@ -193,7 +193,7 @@ def _stopped(now: Standing) -> Standing:
 def _for_own_clients(
     coordinator: Coordinator, replica_set: ReplicaSet, reports: Mapping[str, Report]
 ) -> Standing:
-    """Without a copy, reads depend on the replica that gets them. Only that knows of its former replicas."""
+    """Without a copy, reads depend on the replica that gets them. Only it knows its previous replicas."""
     now = standing(replica_set, coordinator.own)
     reader = None if replica_set.is_replica else replica_set.nearest_reader(coordinator.node.rack)
     report = None if reader is None else reports.get(reader.name)
@@ -201,7 +201,7 @@ def _for_own_clients(
         return now
     if replica_set.number in report.without_keys:  # it would have copied them from another replica
         return Standing(now.primary, 0, 0, 0)
-    if replica_set.number not in report.without_formers:
+    if replica_set.number not in report.without_previous_owners:
         return now
     return Standing(now.primary, now.serving, now.readable & 1 << Level.DC_ONE, now.writable)
 

@@ -24,7 +24,7 @@ class Ring(Protocol):
         """Whether any part of the ring is still changing."""
 
     def slots_held_by(self, name: str) -> set[int]:
-        """Return this node's slots of which a peer is a present or a former replica."""
+        """Return this node's slots of which a peer is a present or a previous replica."""
 
     def needed_among(self, unread: list[Peer], read: set[str]) -> list[Peer]:
         """Return those of these peers that this node must read after a change of the ring."""

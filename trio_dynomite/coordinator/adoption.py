@@ -6,7 +6,7 @@ The invariants:
 2. Effects go to the replicas of the ring in which they were written.
 3. A replica set whose keys and replicas stay is kept. Any other is retired, and its requests are routed
    again.
-4. A new replica set remembers its former replicas, which its quorums need, too (`routing/joint_quorum.py`).
+4. A new replica set remembers its previous replicas, which its quorums need, too (`routing/joint_quorum.py`).
 5. Another ring ends all agreements, so each primary takes the steps of `failover.py` again.
 
 `moves/` decides when the ring changes.
@@ -26,7 +26,7 @@ from trio_dynomite.coordinator.replication.read_your_writes import ReadYourWrite
 from trio_dynomite.coordinator.replication.sending import Sender
 from trio_dynomite.coordinator.routing.table import RoutingTable, make_replica_sets
 from trio_dynomite.model import Node, NodeState
-from trio_dynomite.topology.cluster_map import FORMER
+from trio_dynomite.topology.cluster_map import PREVIOUS
 from trio_dynomite.topology.ring import Ring
 
 if TYPE_CHECKING:
@@ -51,8 +51,8 @@ class Adoption:
     def adopt(self, nodes: list[Node]) -> None:
         """Use these nodes as the members of the cluster; this node is one of them.
 
-        It takes one turn. A node that has not served yet takes the former ring from the cluster map, or else
-        from the nodes that serve."""
+        It takes one turn. A node that has not served yet takes the previous ring from the cluster map, or
+        else from the nodes that serve."""
         roster, me = self.roster, self.roster.node.name
         joined = [self.cluster.make_peer(node) for node in nodes if node.name not in (me, *roster.peers)]
         names = {node.name for node in nodes}
@@ -81,13 +81,13 @@ class Adoption:
         return Ring.of(nodes, self.table.ring.partitioner, generation, spread=self.roster.settings.spreads)
 
     def _before(self, ring: Ring) -> RoutingTable | None:
-        """Return the routing table of the former ring."""
+        """Return the routing table of the previous ring."""
         roster = self.roster
         if roster.has_served:
             return self.table
         members = self.cluster.members
         if members.table.known_map.cluster_map is not None:
-            serving = members.table.known_map.nodes(members.table.known, FORMER)
+            serving = members.table.known_map.nodes(members.table.known, PREVIOUS)
         elif not members.table.has_seeds:
             return None
         elif self.cluster.data_ring.ring is not None and ring.ranges == self.table.ring.ranges:
@@ -109,8 +109,8 @@ class Adoption:
     def _set_table(self, table: RoutingTable) -> None:
         """Use this routing table from now on.
 
-        Effects that were written before go to the former replicas. If the ring is another one, all agreements
-        between replicas are void, and whatever waits is routed again."""
+        Effects that were written before go to the previous replicas. If the ring is another one, all
+        agreements between replicas are void, and whatever waits is routed again."""
         roster = self.roster
         self.sender.send_all()
         held = roster.replica.own_slots()
@@ -124,7 +124,7 @@ class Adoption:
         roster.own.ring = table.ring
         roster.replica.forget_shared()
         if not is_same:
-            has_new_replicas = any([one.is_replica and one.formers for one in table.replica_sets])
+            has_new_replicas = any([one.is_replica and one.joint_quorums for one in table.replica_sets])
             self.cluster.initial_sync.ring_changed(held, has_new_replicas=has_new_replicas)
             self.read_your_writes.forget()
             self.cluster.repair.ring_changed()

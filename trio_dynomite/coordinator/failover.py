@@ -89,8 +89,8 @@ class Failover:
             if replica_set.is_shared:
                 yield from replica_set.everywhere()
                 yield from replica_set.learners
-                for former in replica_set.formers:
-                    yield from former.others
+                for joint in replica_set.joint_quorums:
+                    yield from joint.others
         yield from filter(None, map(self.roster.peers.get, self.roster.replica.beside))
 
     def set_state(self, state: NodeState) -> None:
@@ -116,18 +116,18 @@ class Failover:
     def _primaries_changed(self, primaries: list[str]) -> None:
         is_new_view = self._ends_agreements(primaries)
         self.own.view_number += is_new_view
-        formers, self.own.primaries = self.own.primaries, primaries
+        previous_primaries, self.own.primaries = self.own.primaries, primaries
         for replica_set, primary in zip(self.table.replica_sets, primaries, strict=True):
             replica_set.succession.note_primary(primary, self.own.view_number)
         self.uncommitted.primaries_changed()
         if is_new_view:
-            pairs = enumerate(zip(formers, primaries, strict=False))
+            pairs = enumerate(zip(previous_primaries, primaries, strict=False))
             unchanged = [number for number, (old, new) in pairs if old == new == self.node.name]
             for peer in self.roster.awake:
                 peer.unsync(unchanged)
             self.synced()
             self.roster.report_state()
-        for replica_set, former in zip(self.table.replica_sets, formers, strict=False):
+        for replica_set, former in zip(self.table.replica_sets, previous_primaries, strict=False):
             if replica_set.is_primary and replica_set.has_quorum_frames and former in self.roster.peers:
                 self.syncs.let_settle(self.roster.peers[former], replica_set.spans)
 
@@ -157,7 +157,7 @@ class Failover:
         is_near = not self.roster.is_far(peer)
         return self.own.has_all_data and (
             (is_near and self.roster.own.data.is_recovering)
-            or peer in self.table.awaited_formers
+            or peer in self.table.awaited_previous_owners
             or any([peer in one.copies and one.lacks_serving for one in self.table.replica_sets])
         )
 

@@ -492,7 +492,7 @@ class Progress(Fields):
     weight: int = 1
     """That of its configuration."""
     awaited: tuple[str, ...] = ()
-    """In 0.3.0, the former replicas that it must read after an edit of `[[nodes]]`."""
+    """In 0.3.0, the previous replicas that it must read after an edit of `[[nodes]]`."""
     awaits_seeds: bool = False
     """It may be wiped or restored, and no seed has confirmed its ring."""
     node_list: int | None = None

@@ -81,7 +81,7 @@ class Condition(enum.IntEnum):
     NO_NEED = 1 << 17  # the node needs no link to the receiver of this report (`liveness/neighbours.py`)
     UNSAVED = 1 << 14  # the node has copied slots that it has not stored yet (`recovery/unsaved.py`)
     ONLY_QUORUMS = 1 << 26  # the node has made no write at DC_ONE in this run or the last
-    KEEPS_TOMBSTONES = 1 << 27  # only 0.3.0: after an edit, former replicas may have writes that it lacks
+    KEEPS_TOMBSTONES = 1 << 27  # only 0.3.0: after an edit, previous replicas may have writes that it lacks
     LACKS_WRITES = 1 << 16  # the node is copying writes that it has missed from the receiver of this report
     NEAR_LIMIT = 1 << 18  # the node's keys nearly fill its `maxmemory`, and it may not evict all of them
     WAS_ALONE = 1 << 30  # the node may have taken writes without most of their local replicas

@@ -17,7 +17,7 @@ from attrs import frozen
 from msgspec.structs import astuple
 
 from trio_dynomite.errors import ProtocolError
-from trio_dynomite.model import FormerRange, Level, NodeState, PastRing
+from trio_dynomite.model import Level, NodeState, PastRing, PreviousRange
 from trio_dynomite.protocol.frames import Kind, encode_body, frame
 
 T = TypeVar("T")
@@ -75,8 +75,8 @@ class History(Fields):
     """The sender may lack writes that it has acknowledged."""
     saw_later_run: bool = False
     """In a WELCOME: the sender has known a run of the caller that the caller's data does not."""
-    elders: tuple[str, ...] = ()
-    former_ranges: tuple[FormerRange, ...] = ()
+    previous_owners: tuple[str, ...] = ()
+    previous_ranges: tuple[PreviousRange, ...] = ()
     deleted_far: tuple[str, ...] = ()
     """Only 0.3.0 uses these three."""
     is_emptied: bool = False
@@ -462,7 +462,7 @@ class Slots(Message):
     """Their names, each with its packed timestamp (`recovery/horizon.py`)."""
     equal_horizons: tuple[tuple[bytes, list[int]], ...] = ()
     """Packed horizons, each with the equal slots of this page that have it. Only after `wants_horizons`."""
-    former_ranges: tuple[FormerRange, ...] = ()
+    previous_ranges: tuple[PreviousRange, ...] = ()
     """Only 0.3.0 uses it."""
     is_no_source: bool = False
     """The sender's data has no ring."""

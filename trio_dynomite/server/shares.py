@@ -33,7 +33,7 @@ class Layout:
 
 @define(eq=False)
 class Shares:
-    """The present and the former shares of one node."""
+    """The present and the previous shares of one node."""
 
     coordinator: Coordinator
     has_slots: bool

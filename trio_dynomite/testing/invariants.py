@@ -70,7 +70,7 @@ class Invariants:
             before in (None, cluster_map) or (before and cluster_map.supersedes(before)),
             "moves/: no plan follows a later one",
         )
-        switching = {share.place for share in cluster_map.shares if share.former != share.tokens}
+        switching = {share.place for share in cluster_map.shares if share.previous != share.tokens}
         self._require(len(switching) <= 1, "moves/: one rack switches at a time")
         if owners := {one.name: one.tokens for one in cluster_map.shares if one.tokens and one.name in nodes}:
             ring = {name: node.tokens for name, node in nodes.items() if node.tokens}
@@ -102,7 +102,7 @@ class Invariants:
                 accepting >= replica_set.others_needed, "failover.py: a majority accepts a ready primary"
             )
             self._require(not own.data.no_quorum, "replica_state.py: a recovering node takes no quorum write")
-            if replica_set.formers:
+            if replica_set.joint_quorums:
                 self._require(
                     replica_set.has_left, "joint_quorum.py: quorums wait until the former ring is left"
                 )

@@ -66,6 +66,6 @@ def why_unsettled(nodes: Nodes) -> str:
                 return f"{name} waits for {peer.name}"
             if peer.name in nodes and (peer.needs_sync or peer.hints):
                 return f"{name} and {peer.name} have writes to exchange"
-        if any([one.formers or one.unsynced for one in coordinator.table.replica_sets]):
+        if any([one.joint_quorums or one.unsynced for one in coordinator.table.replica_sets]):
             return f"{name} waits for former replicas"
     return ""

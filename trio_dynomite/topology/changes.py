@@ -101,7 +101,7 @@ def rebalance(cluster_map: ClusterMap, weights: Mapping[str, int]) -> ClusterMap
 
 def cancel(cluster_map: ClusterMap) -> ClusterMap:
     """Leave all slots with their present owners, and the weights that go with them. Other nodes leave."""
-    shares = [_with_weight(share, share.former_weight or share.weight) for share in cluster_map.shares]
+    shares = [_with_weight(share, share.previous_weight or share.weight) for share in cluster_map.shares]
     shares = [replace(share, target=share.tokens, is_leaving=not share.tokens) for share in shares]
     return replace(cluster_map.with_shares(shares), incomplete=())
 
@@ -110,7 +110,9 @@ def has_heirs(cluster_map: ClusterMap, name: str) -> bool:
     """Whether other nodes of its rack would take slots of this node, or are taking them."""
     share = cluster_map.share(name)
     return (
-        share is not None and bool(share.tokens or share.former) and len(cluster_map.racks()[share.place]) > 1
+        share is not None
+        and bool(share.tokens or share.previous)
+        and len(cluster_map.racks()[share.place]) > 1
     )
 
 
@@ -136,7 +138,7 @@ def with_owners(cluster_map: ClusterMap) -> ClusterMap:
     if any([share.tokens for share in cluster_map.shares]):
         return cluster_map
     return cluster_map.with_shares(
-        [replace(one, tokens=one.target, former=one.target) for one in cluster_map.shares]
+        [replace(one, tokens=one.target, previous=one.target) for one in cluster_map.shares]
     )
 
 
@@ -178,5 +180,7 @@ def _staying(shares: Iterable[Share]) -> list[Share]:
 def _with_weight(share: Share, weight: int) -> Share:
     if not 1 <= weight <= WEIGHT_MAX:
         raise MapError(f"a weight must be from 1 to {WEIGHT_MAX}, not {weight}")
-    former = share.former_weight or share.weight
-    return replace(share, weight=weight, former_weight=former if share.tokens and former != weight else 0)
+    previous = share.previous_weight or share.weight
+    return replace(
+        share, weight=weight, previous_weight=previous if share.tokens and previous != weight else 0
+    )

@@ -39,17 +39,17 @@ class Share(msgspec.Struct, array_like=True, frozen=True):
     """The slots that it owns."""
     target: Tokens = ()
     """Those that it will own when its rack has switched."""
-    former: Tokens = ()
+    previous: Tokens = ()
     """Those that it owned before the last switch; equal to `tokens` once the new owners have taken over."""
     is_leaving: bool = False
-    former_weight: Annotated[int, msgspec.Meta(ge=0, le=WEIGHT_MAX)] = 0
+    previous_weight: Annotated[int, msgspec.Meta(ge=0, le=WEIGHT_MAX)] = 0
     """If its weight has changed and its rack has not switched yet, the weight before; otherwise 0."""
 
 
 Layout = Callable[[Share], tuple[int, ...]]
 OWNED: Layout = attrgetter("tokens")
 TARGET: Layout = attrgetter("target")
-FORMER: Layout = attrgetter("former")
+PREVIOUS: Layout = attrgetter("previous")
 
 
 @frozen
@@ -137,7 +137,7 @@ class ClusterMap(msgspec.Struct, array_like=True, frozen=True):
     @property
     def is_moving(self) -> bool:
         """Whether any step is left."""
-        return any([one.is_leaving or not one.former == one.tokens == one.target for one in self.shares])
+        return any([one.is_leaving or not one.previous == one.tokens == one.target for one in self.shares])
 
     def moves(self) -> list[Move]:
         """Return the slots that are being copied."""
@@ -205,7 +205,7 @@ def decode_map(data: bytes) -> ClusterMap:
     try:
         cluster_map = _decoder.decode(data)
         for (_, name), rack in cluster_map.racks().items():
-            for layout in (OWNED, TARGET, FORMER):
+            for layout in (OWNED, TARGET, PREVIOUS):
                 tokens = Rack.of(name, {share.name: layout(share) for share in rack}).tokens
                 if max(tokens, default=0) >= cluster_map.positions:
                     raise ValueError(f"token {max(tokens)} is not on the ring")

@@ -51,7 +51,7 @@ def with_target(cluster_map: ClusterMap, rack: Sequence[Share], target: Owners) 
     """Return the cluster map with this target for a rack. If no slot moves, the tokens stay as they are."""
     if target == owners_of(rack, OWNED):
         return cluster_map.with_shares(
-            [replace(share, target=share.tokens, former_weight=0) for share in rack]
+            [replace(share, target=share.tokens, previous_weight=0) for share in rack]
         )
     tokens: dict[str, list[int]] = {share.name: [] for share in rack}
     for slot, (name, following) in enumerate(zip(target, [*target[1:], _NOBODY], strict=True)):

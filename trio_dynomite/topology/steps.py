@@ -12,7 +12,7 @@ from attrs import frozen
 from msgspec.structs import replace
 
 from trio_dynomite.protocol.calls import Progress
-from trio_dynomite.topology.cluster_map import FORMER, OWNED, TARGET, ClusterMap, Layout, Place, Share
+from trio_dynomite.topology.cluster_map import OWNED, PREVIOUS, TARGET, ClusterMap, Layout, Place, Share
 
 
 @frozen
@@ -28,7 +28,7 @@ class Step:
 def to_ask(cluster_map: ClusterMap) -> list[str]:
     """Return the nodes on whose progress the next step depends."""
     switched = _switched(cluster_map)
-    names = [name for place in switched for name in _takers(cluster_map, place, FORMER, OWNED)]
+    names = [name for place in switched for name in _takers(cluster_map, place, PREVIOUS, OWNED)]
     if not switched:
         names += [
             name for place in _moving(cluster_map) for name in _takers(cluster_map, place, OWNED, TARGET)
@@ -39,10 +39,12 @@ def to_ask(cluster_map: ClusterMap) -> list[str]:
 def next_step(cluster_map: ClusterMap, progress: Mapping[str, Progress], down: Collection[str]) -> Step:
     """Decide on the next epoch. `progress` has the nodes that have answered, and know this epoch."""
     if switched := _switched(cluster_map):
-        takers = [name for place in switched for name in _takers(cluster_map, place, FORMER, OWNED)]
+        takers = [name for place in switched for name in _takers(cluster_map, place, PREVIOUS, OWNED)]
         if all([name in progress and progress[name].has_all_data for name in takers]):
             return Step(
-                cluster_map.with_shares([replace(share, former=share.tokens) for share in cluster_map.shares])
+                cluster_map.with_shares(
+                    [replace(share, previous=share.tokens) for share in cluster_map.shares]
+                )
             )
         return Step(obstacle=_obstacle(takers, progress))
     leavers = [share.name for share in _emptied(cluster_map)]
@@ -54,7 +56,7 @@ def next_step(cluster_map: ClusterMap, progress: Mapping[str, Progress], down: C
         if all([name in progress and progress[name].has_copied for name in takers]):
             rack = cluster_map.racks()[place]
             return Step(
-                cluster_map.with_shares([replace(one, tokens=one.target, former_weight=0) for one in rack])
+                cluster_map.with_shares([replace(one, tokens=one.target, previous_weight=0) for one in rack])
             )
         awaited += takers
     obstacle = _obstacle(awaited, progress) or _obstacle(leavers, progress, "let it connect, or stop it")
@@ -62,7 +64,7 @@ def next_step(cluster_map: ClusterMap, progress: Mapping[str, Progress], down: C
 
 
 def _switched(cluster_map: ClusterMap) -> list[Place]:
-    return sorted({share.place for share in cluster_map.shares if share.former != share.tokens})
+    return sorted({share.place for share in cluster_map.shares if share.previous != share.tokens})
 
 
 def _moving(cluster_map: ClusterMap) -> list[Place]:
@@ -87,7 +89,9 @@ def _takers(cluster_map: ClusterMap, place: Place, before: Layout, after: Layout
 
 
 def _emptied(cluster_map: ClusterMap) -> list[Share]:
-    return [share for share in cluster_map.shares if share.is_leaving and not (share.tokens or share.former)]
+    return [
+        share for share in cluster_map.shares if share.is_leaving and not (share.tokens or share.previous)
+    ]
 
 
 def _obstacle(

@@ -46,7 +46,7 @@ def test_counting_a_snapshot_at_each_start_brings_deleted_keys_back(owner, monke
     assert verdict(steps, nodes, storage="snapshots", settings=SOON) == "undeleted"
 
 
-def test_former_owner_that_vouches_for_deleted_slots_makes_keys_absent(monkeypatch):
+def test_previous_owner_that_vouches_for_deleted_slots_makes_keys_absent(monkeypatch):
     steps = """
         backup old; rebalance a1=3; settle; wait 8; backup new
         kill; restore old a1; restore new a2; start; wait 4; try-read; end

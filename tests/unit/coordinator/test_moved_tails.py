@@ -103,7 +103,7 @@ def test_write_that_only_a_missing_replica_has_acknowledged_is_not_rolled_back(
     simulation.isolate([first])
     simulation.run_for(4.0)
     change(cluster)
-    # One voter of three gives it no slots, so the uncommitted tail ends in the former ring.
+    # One voter of three gives it no slots, so the uncommitted tail ends in the previous ring.
     if "d" in simulation.nodes:
         assert not simulation.nodes[second].coordinator.own.ring.nodes["d"].tokens
     cluster.heal()

@@ -78,7 +78,7 @@ def test_rack_switches_only_when_the_joining_node_has_written_a_snapshot():
     assert held(cluster, "a1") < len(KEYS)
 
 
-def test_a_former_owner_waits_for_the_snapshot_of_a_node_with_tokens():
+def test_a_previous_owner_waits_for_the_snapshot_of_a_node_with_tokens():
     cluster, wanted = with_keys("a1", {"nodes.a1.tokens": (20,)}), []
     taker = join(cluster, "a2", tokens=(50,))
     taker.coordinator.cluster.unsaved.save = wanted.append

@@ -219,7 +219,7 @@ def _merge_keys(
     sources = sorted(backups, key=lambda one: (has_them(one), one.horizon(slot)), reverse=True)
     store.set_horizon(slot, sources[0].horizon(slot))
     for source in [one for one in sources if len(one.store.records[slot])]:
-        # A former owner has missed the deletions, whatever its GC horizon says.
+        # A previous owner has missed the deletions, whatever its GC horizon says.
         horizon = source.store.horizons[slot] if has_them(source) == has_them(sources[0]) else 0
         if horizon < store.horizons[slot] and source.may_predate(store.horizons[slot]):
             horizon = OUTDATED

@@ -106,7 +106,7 @@ class InitialSync:
     def _try_to_finish(self) -> None:
         roster = self.roster
         unheard = [peer for peer in roster.peers.values() if self._may_know(peer)]
-        if self.syncs.knows_formers:
+        if self.syncs.knows_previous_owners:
             unheard = roster.coordinator.table.needed_among(unheard, self.sources.read)
         is_time = roster.turn.mono_s - self._began_s > roster.settings.warm_up_s and not self.syncs
         if (unheard and not is_time) or self.syncs.to_copy():
@@ -142,7 +142,7 @@ class InitialSync:
         self.sources.complete()
         self.quorum_check.check()
         self.keep()
-        has_grown = before is not None and bool(missing)  # former owners give up empty slots, too
+        has_grown = before is not None and bool(missing)  # previous owners give up empty slots, too
         records = roster.store.records
         if has_grown or any(len(records[slot]) for part in missing for slot in part.slots):
             self.unsaved.copied(partial(self._note_saved, data_ring.syncs))

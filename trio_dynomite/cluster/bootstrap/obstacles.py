@@ -1,7 +1,7 @@
 """Why a MISSING range must wait, although the node has read all peers that it reaches.
 
 1. One serving replica with all its data is enough.
-2. Otherwise, a range that has moved needs a former owner that still has it.
+2. Otherwise, a range that has moved needs a previous owner that still has it.
 3. A node without any ring may make a cold start, and serve the range empty. It must not if anything shows
    that the cluster has had data, or if most replicas may run and were not read.
 """
@@ -56,19 +56,19 @@ class Obstacles:
             return (
                 f"the nodes that have them wait for the outcome of writes in doubt ({', '.join(with_tails)})"
             )
-        if part.formers is not None:
-            return self._why_not_taken_over(part, part.formers, read)
+        if part.previous_owners is not None:
+            return self._why_not_taken_over(part, part.previous_owners, read)
         return self._why_no_cold_start(part, replicas, read)
 
-    def _why_not_taken_over(self, part: Missing, formers: frozenset[str], read: set[str]) -> str:
+    def _why_not_taken_over(self, part: Missing, previous_owners: frozenset[str], read: set[str]) -> str:
         if part.guessed in read and not self._was_swapped():
-            formers -= {part.guessed}
-        if not formers:
+            previous_owners -= {part.guessed}
+        if not previous_owners:
             return f"this node has the data of {part.guessed}, which has no records of them"
-        sources = (formers & read) - self.sources.empty
+        sources = (previous_owners & read) - self.sources.empty
         is_lacking = not (sources and self._is_found(part))
-        reason = self._why_moved(sorted(formers - read)) if is_lacking else ""
-        return reason or self._why_handed_over(part, formers, sources)
+        reason = self._why_moved(sorted(previous_owners - read)) if is_lacking else ""
+        return reason or self._why_handed_over(part, previous_owners, sources)
 
     def _why_no_cold_start(self, part: Missing, replicas: list[Peer], read: set[str]) -> str:
         if self.roster.store.other_data:
@@ -118,27 +118,29 @@ class Obstacles:
         )
 
     def _was_swapped(self) -> bool:
-        """Whether records of this node's former ranges have arrived. One is enough: a range can be empty."""
+        """Whether records of this node's previous ranges have come. One is enough: a range can be empty."""
         parts = [part for part in self.data_ring.missing(self.roster.own.ring) if part.guessed]
         return any(len(self.roster.store.records[slot]) for part in parts for slot in part.slots)
 
-    def _why_moved(self, formers: list[str]) -> str:
+    def _why_moved(self, previous_owners: list[str]) -> str:
         """Why a range cannot be served without one of the nodes that had it."""
-        peers = [self.roster.peers[name] for name in formers if name in self.roster.peers]
+        peers = [self.roster.peers[name] for name in previous_owners if name in self.roster.peers]
         if awaited := [peer.name for peer in peers if self.detector.may_have_data(peer)]:
             return f"the nodes that have them do not answer ({', '.join(awaited)})"
         return ""
 
-    def _why_handed_over(self, part: Missing, formers: frozenset[str], sources: frozenset[str]) -> str:
-        """Why the former owners of a range do not help, of which `sources` were read and have data.
+    def _why_handed_over(
+        self, part: Missing, previous_owners: frozenset[str], sources: frozenset[str]
+    ) -> str:
+        """Why the previous owners of a range do not help, of which `sources` were read and have data.
 
         They delete it, or leave, when its new owners have it. If these return to backups, nobody has it."""
         if not self._must_find(part):
             return ""
-        names, may_be_backup = ", ".join(sorted(sources or formers)), self.data_ring.may_predate_moves
+        names, may_be_backup = ", ".join(sorted(sources or previous_owners)), self.data_ring.may_predate_moves
         if sources:
             return f"their former nodes do not have them, as after a restore from before their move ({names})"
-        if may_be_backup and formers.isdisjoint(self.roster.peers):
+        if may_be_backup and previous_owners.isdisjoint(self.roster.peers):
             return f"this node's data is older than the removal of their former nodes ({names})"
         return ""
 

@@ -19,7 +19,7 @@ from trio_dynomite.cluster.recovery.runs import Runs
 from trio_dynomite.cluster.recovery.sources import Sources
 from trio_dynomite.cluster.recovery.unsaved import Unsaved
 from trio_dynomite.cluster.roster import Roster
-from trio_dynomite.topology.cluster_map import FORMER
+from trio_dynomite.topology.cluster_map import PREVIOUS
 from trio_dynomite.topology.ring import Ring
 
 
@@ -73,7 +73,7 @@ class QuorumCheck:
         if self.roster.settings.accepts_loss or not self.roster.store.capabilities.is_scannable:
             return ""
         awaited: set[str] = set()
-        for names in self.roster.local_groups() | self._former_groups():
+        for names in self.roster.local_groups() | self._previous_groups():
             others = [self.roster.peers[name] for name in names if name in self.roster.peers]
             unread = [peer for peer in others if peer.name not in read]
             if self.roster.node.name in names and 2 * (len(unread) + 1) > len(names):
@@ -83,13 +83,13 @@ class QuorumCheck:
                 awaited.update([peer.name for peer in unread if is_awaited(peer)])
         return ", ".join(sorted(awaited))
 
-    def _former_groups(self) -> set[tuple[str, ...]]:
+    def _previous_groups(self) -> set[tuple[str, ...]]:
         """Like `Roster.local_groups`, before a switch whose new owners have yet to take over."""
         table, cluster_map = self.members.table, self.members.table.known_map.cluster_map
-        if cluster_map is None or all([share.former == share.tokens for share in cluster_map.shares]):
+        if cluster_map is None or all([share.previous == share.tokens for share in cluster_map.shares]):
             return set()
-        former = Ring.of(table.known_map.nodes(table.known, FORMER), self.roster.own.ring.partitioner)
-        return {part.placement.in_datacenter(self.roster.node.datacenter) for part in former.ranges}
+        previous = Ring.of(table.known_map.nodes(table.known, PREVIOUS), self.roster.own.ring.partitioner)
+        return {part.placement.in_datacenter(self.roster.node.datacenter) for part in previous.ranges}
 
     def _are_most_recovering(self, names: tuple[str, ...]) -> bool:
         return 2 * (len(self.runs.were_recovering.intersection(names)) + 1) > len(names)

@@ -57,7 +57,7 @@ class StoredState:
         members.stored.begin(had_no_seeds="awaited" in kept)
         self._begin_run({} if is_copy else kept, is_own=is_own)
         ranges = kept.get("holdings")
-        if is_copy:  # it needs no former replica, and its new peers must not seem to be older
+        if is_copy:  # it needs no previous replica, and its new peers must not seem to be older
             ranges = ranges | {"began_ms": 0} if ranges and members.stored.last_ring.has_other_slots else None
         self._read_ranges(ranges or {})
         members.stored.keep()

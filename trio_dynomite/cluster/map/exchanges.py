@@ -158,7 +158,7 @@ class Exchanges:
         newcomers = [member.name for member in news if member.name not in table.known]
         for member in news:
             table.put(member)
-        is_new_map = table.known_map.take(cluster_map, table.known, self.data_ring.former_nodes)
+        is_new_map = table.known_map.take(cluster_map, table.known, self.data_ring.previous_nodes)
         if self.founding.settle_tokens(members):
             news.append(table.own)
         for member in members:

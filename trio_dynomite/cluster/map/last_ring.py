@@ -88,11 +88,13 @@ class LastRing:
 
     def why_no_copy(self) -> str:
         """Why the data of a cluster with another name cannot be used; "" if it can."""
-        data, former = self.store.metadata.members, KnownMap(self.me.name)
+        data, previous = self.store.metadata.members, KnownMap(self.me.name)
         if data and not self.settings.accepts_loss:
-            former.recall(map_of_other_cluster(data, self.settings.cluster), is_own=False)
+            previous.recall(map_of_other_cluster(data, self.settings.cluster), is_own=False)
         shares = (
-            former.cluster_map.shares if former.cluster_map and not former.cluster_map.follows_files else ()
+            previous.cluster_map.shares
+            if previous.cluster_map and not previous.cluster_map.follows_files
+            else ()
         )
         racks = [share.place for share in shares if share.tokens]
         if len(set(racks)) == len(racks):

@@ -19,7 +19,7 @@ from trio_dynomite.cluster.replica_state import ALL_SLOTS
 from trio_dynomite.membership.member import Member, decode_member, encode_member
 from trio_dynomite.membership.ring import is_on_ring, nodes_of
 from trio_dynomite.membership.stored import decode_members, decode_stored
-from trio_dynomite.model import FormerRange, Node
+from trio_dynomite.model import Node, PreviousRange
 from trio_dynomite.topology.ring import Placement, Ring
 from trio_dynomite.topology.spans import Spans, union, without
 
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from trio_dynomite.storage.store import Store
 
 
-def ranges_of(ring: Ring) -> tuple[FormerRange, ...]:
+def ranges_of(ring: Ring) -> tuple[PreviousRange, ...]:
     """The ranges of a ring."""
     slot_of = ring.partitioner.slot_of_position
     return tuple([(slot_of(one.first), slot_of(one.last), one.placement.replicas) for one in ring.ranges])
@@ -51,7 +51,7 @@ def _ring_of(stored: Mapping[str, Any], ring: Ring) -> Ring:
     return Ring.of([member.node for member in members_of(stored)], ring.partitioner)
 
 
-def _holders(ranges: Iterable[FormerRange]) -> Iterator[tuple[range, frozenset[str]]]:
+def _holders(ranges: Iterable[PreviousRange]) -> Iterator[tuple[range, frozenset[str]]]:
     """Iterate over the slots of each range, with its replicas in all datacenters."""
     for first, last, replicas in sorted(ranges):
         yield range(first, last + 1), frozenset(Placement(replicas).all)
@@ -64,10 +64,10 @@ class Missing:
     slots: range
     replicas: frozenset[str]
     """Its other replicas."""
-    formers: frozenset[str] | None
-    """The other nodes that had it before; None if the data knows no former ring."""
+    previous_owners: frozenset[str] | None
+    """The other nodes that had it before; None if the data knows no previous ring."""
     guessed: str | None = None
-    """The one of `formers` that has it only if the two nodes' data was swapped."""
+    """The one of `previous_owners` that has it only if the two nodes' data was swapped."""
 
 
 @define(eq=False)
@@ -81,7 +81,7 @@ class DataRing:
     """None: the data has no range completely."""
     held: Spans = ()
     """The slots that the data has completely: those of `ring`, and former ones until they are handed over."""
-    former_ring: Ring | None = None
+    previous_ring: Ring | None = None
     """`ring` at the start."""
     began_ms: int = 0
     """`Runs.since_ms` when the node began to serve without a ring, until it has met all others."""
@@ -96,9 +96,9 @@ class DataRing:
     _missing: tuple[Ring, list[Missing]] | None = None
 
     @property
-    def former_nodes(self) -> Mapping[str, Node]:
-        """The nodes of `former_ring`."""
-        return {} if self.former_ring is None else self.former_ring.nodes
+    def previous_nodes(self) -> Mapping[str, Node]:
+        """The nodes of `previous_ring`."""
+        return {} if self.previous_ring is None else self.previous_ring.nodes
 
     # The start
 
@@ -107,7 +107,7 @@ class DataRing:
         self.syncs, self.saved_syncs = stored.get("syncs", 0), decode_stored(store.last_members).saved_syncs
         if "ring" in stored and not store.is_superseded:
             self.owner, self.ring, self._missing = stored["owner"], _ring_of(stored, ring), None
-            self.former_ring, self.is_guess = self.ring, stored.get("is_guess", False)
+            self.previous_ring, self.is_guess = self.ring, stored.get("is_guess", False)
             self.began_ms = stored.get("began_ms", 0)
             self.may_predate_moves = store.start.may_lack_writes or stored.get("may_predate_moves", False)
             self.may_predate_moves |= self.owner == self.me and self.syncs < self.saved_syncs
@@ -124,7 +124,7 @@ class DataRing:
             return
         nodes = nodes_of(members)
         if any([node.tokens for node in nodes]):
-            self.former_ring = Ring.of(nodes, ring.partitioner)
+            self.previous_ring = Ring.of(nodes, ring.partitioner)
 
     def stored(self) -> dict[str, Any]:
         """What must outlive this run."""
@@ -172,7 +172,7 @@ class DataRing:
 
     def take_back(self) -> None:
         """Note that the data has no range completely after all."""
-        self.ring = self.former_ring = self._missing = None
+        self.ring = self.previous_ring = self._missing = None
         self.began_ms = 0
         self.held = ()
 
@@ -198,21 +198,23 @@ class DataRing:
         )
 
     def _find_missing(self, ring: Ring) -> Iterator[Missing]:
-        slot_of, former = ring.partitioner.slot_of_position, self.ring
+        slot_of, previous = ring.partitioner.slot_of_position, self.ring
         for part in ring.ranges:
             if self.me not in part.placement.all:
                 continue
             replicas = frozenset(part.placement.all) - {self.me}
             slots = range(slot_of(part.first), slot_of(part.last) + 1)
-            if former is None:
+            if previous is None:
                 yield Missing(slots, replicas, None)
                 continue
-            first, last = bisect_left(former.bounds, part.first), bisect_left(former.bounds, part.last)
-            for before in former.ranges[first : last + 1]:
+            first, last = bisect_left(previous.bounds, part.first), bisect_left(previous.bounds, part.last)
+            for before in previous.ranges[first : last + 1]:
                 if self.owner not in before.placement.all:
                     # If this node had it, and now has the data of another, that one may have this node's.
-                    formers = {self.owner if name == self.me else name for name in before.placement.all}
+                    previous_owners = {
+                        self.owner if name == self.me else name for name in before.placement.all
+                    }
                     ends = max(part.first, before.first), min(part.last, before.last)
                     lacking = range(slot_of(ends[0]), slot_of(ends[1]) + 1)
                     guessed = self.owner if self.me in before.placement.all else None
-                    yield Missing(lacking, replicas, frozenset(formers), guessed)
+                    yield Missing(lacking, replicas, frozenset(previous_owners), guessed)

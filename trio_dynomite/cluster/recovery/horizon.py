@@ -184,7 +184,7 @@ class Horizons:
         self._spread()
 
     def note_unmet(self, unmet: list[Peer]) -> None:
-        """Note that these peers may be former owners. They are late if some horizons do not wait for them."""
+        """Note peers that may be previous owners. They are late if some horizons do not wait for them."""
         store = self.roster.store
         slots = slots_with_garbage(store).union(compress(range(SLOTS), store.horizons))
         if slots.difference(*map(self.roster.replica.slots_shared_with, unmet)):

@@ -53,7 +53,7 @@ class SecondHand:
         return not is_new_owner and is_second_hand(ring, key, self.peer, self.data_ring.me)
 
     def wanted(self, effects: Flat, *, is_changing: bool) -> Flat:
-        """Leave out the peer's copies of this node's parts, unless it may be their former owner."""
+        """Leave out the peer's copies of this node's parts, unless it may be their previous owner."""
         if self.data_ring.ring is None:
             is_wiped = self.peer in self.runs.saw_later_run and not is_changing
             beside = self.beside if is_wiped else ()

@@ -102,6 +102,6 @@ class Sources:
     def may_get_from(self, name: str, ring: Ring) -> bool:
         """Whether the peer `name` may have missing data, and was not read yet."""
         return name not in self.read and any(
-            part.formers is None or name in part.replicas | part.formers
+            part.previous_owners is None or name in part.replicas | part.previous_owners
             for part in self.data_ring.missing(ring)
         )

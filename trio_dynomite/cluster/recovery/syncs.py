@@ -52,7 +52,7 @@ class Syncs:
         return len(self.under_way)
 
     @property
-    def knows_formers(self) -> bool:
+    def knows_previous_owners(self) -> bool:
         """Whether only the present and previous nodes of this node's replica sets can have its keys."""
         return self.has_map() and self.roster.own.state is NodeState.NORMAL
 
@@ -74,7 +74,7 @@ class Syncs:
         return not all(map(self.roster.is_far, peers))
 
     def let_finish(self, primaries: list[Peer]) -> None:
-        """Begin no sync until these primaries of the former ring use the new one, or a moment has passed.
+        """Begin no sync until these primaries of the previous ring use the new one, or a moment has passed.
 
         A replica that a new primary has read drops their last writes, whose clients would get UNKNOWN."""
         self._former_primaries = primaries
@@ -191,7 +191,7 @@ class Syncs:
                 self._learned(peer, ended)
 
         sync = self.under_way[peer.name] = self.make(peer, self._slots_of(peer), done)
-        if self.knows_formers and roster.coordinator.table.is_changing:
+        if self.knows_previous_owners and roster.coordinator.table.is_changing:
             sync.slots_a_page *= 4  # writes wait for each round trip, and a learner's slots are equal
         if roster.own.state is NodeState.JOINING:
             is_restored = roster.store.is_restored
@@ -208,11 +208,11 @@ class Syncs:
         roster = self.roster
         if roster.own.has_all_data and not roster.coordinator.table.is_changing:
             slots = roster.replica.slots_shared_with(peer)
-        elif self.knows_formers:
+        elif self.knows_previous_owners:
             missing = [
                 part
                 for part in self.sources.data_ring.missing(roster.own.ring)
-                if peer.name in (part.formers or ())
+                if peer.name in (part.previous_owners or ())
             ]
             slots = sorted(
                 roster.coordinator.table.slots_held_by(peer.name).union(*[part.slots for part in missing])
@@ -236,6 +236,6 @@ class Syncs:
         peer.agreed = frozenset(number for number, primary in agreed if primary == roster.node.name)
         if ended.records:
             roster.log("sync.done", peer=peer.name, records=ended.records)
-        if roster.coordinator.table.is_changing:  # quorums may have waited for this former replica
+        if roster.coordinator.table.is_changing:  # quorums may have waited for this previous replica
             roster.coordinator.failover.replica_sets_changed(peer)
         roster.coordinator.failover.synced()

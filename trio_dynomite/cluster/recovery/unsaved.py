@@ -1,6 +1,6 @@
 """A node that has copied slots which it lacked brings them to its disk: by a snapshot, or a sync.
 
-Until then, it reports `Condition.UNSAVED`, and former owners keep these slots (`repair/handoff.py`).
+Until then, it reports `Condition.UNSAVED`, and previous owners keep these slots (`repair/handoff.py`).
 Otherwise, they would delete the only copy that survives a loss of power. A node also reports that while its
 disk or server has refused writes.
 """

@@ -361,11 +361,11 @@ class Comparison:
         self.repairing.delivery.deliver(self.peer)
 
     def _is_copy(self, slot: int, key: bytes, record: Record) -> bool:
-        """Whether a record is second-hand, and none of the last writes of this node as its former owner."""
+        """Whether a record is second-hand, and none of the last writes of this node as its previous owner."""
         roster, me = self.repairing.roster, self.repairing.roster.node.name
         ring = roster.own.ring
         was_owner = holds(
-            self.repairing.syncs.sources.data_ring.former_ring, me, ring.partitioner.position(key)
+            self.repairing.syncs.sources.data_ring.previous_ring, me, ring.partitioner.position(key)
         )
         may_be_news = was_owner and newest(record) > roster.store.horizons[slot]
         return is_second_hand(ring, key, me, self.peer.name) and not may_be_news

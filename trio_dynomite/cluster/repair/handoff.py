@@ -101,7 +101,7 @@ class Handoff:
 
     def ended(self, comparison: Comparison) -> None:
         """Go on after a comparison."""
-        if comparison is self._comparison:  # otherwise it is about a former ring
+        if comparison is self._comparison:  # otherwise it is about a previous ring
             self._comparison, self._compared = None, comparison if comparison.is_complete else None
 
     def ring_changed(self) -> None:

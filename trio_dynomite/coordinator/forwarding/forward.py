@@ -157,7 +157,7 @@ class Forward(Request):
         """Submit it again: it can run here, or its keys have another replica set."""
         self.lanes, self._stays = lanes, False
         run_late(self.forwarder.router.keyspace.clock, self, self._submit)
-        # This call may be within one for the lane of a former ring, where the request must not stay, too.
+        # This call may be within one for the lane of a previous ring, where the request must not stay, too.
         stays, self._stays = self._stays, False
         if stays and self.lane is not None:
             self.forwarder.parking.wait(self.lane)
@@ -253,7 +253,7 @@ class Forward(Request):
         )
         if replica_set.is_replica and not replica_set.serves and self.forwarder.initial_sync.waits_for:
             return self.forwarder.initial_sync.waits_for
-        if not replica_set.has_left:  # it has waited for former replicas
+        if not replica_set.has_left:  # it has waited for previous replicas
             return shortfall
         if replica_set.is_retired:
             return None

@@ -146,7 +146,7 @@ class Recalls:
             self._ask_primary(replica_set, request)
 
     def _ask_primary(self, replica_set: ReplicaSet, request: Forward) -> None:
-        """Pass a read on. `request.replica_set` may be that of a former ring."""
+        """Pass a read on. `request.replica_set` may be that of a previous ring."""
         forwarder, primary = self.forwarder, replica_set.primary
 
         def again(failure: object = None) -> None:

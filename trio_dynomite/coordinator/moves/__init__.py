@@ -4,7 +4,7 @@
       → `proposals.py` → `voting.py`: the next epoch has new targets
       → `learning.py`: the future owners copy
       → `moves.py`, `topology/steps.py`: one rack switches, then the next
-      → `cluster/repair/handoff.py`: the former owners delete
+      → `cluster/repair/handoff.py`: the previous owners delete
 
 The rules:
 

@@ -93,12 +93,12 @@ class LastCopy:
         """The replicas of the datacenter of `name` that may have the only copies of quorum writes.
 
         Other datacenters do not count, because a quorum does not wait for them. Even a node that stops in
-        order may leave hints for them. Former replicas count until they were read: added ones know nothing of
-        their quorums."""
+        order may leave hints for them. Previous replicas count until they were read: added ones know nothing
+        of their quorums."""
         datacenter = self.roster.peers[name].node.datacenter
         placements = [
             replica_set.placement,
-            *[one.placement for one in replica_set.formers if not one.is_left],
+            *[one.placement for one in replica_set.joint_quorums if not one.is_left],
         ]
         for placement in placements:
             names = placement.in_datacenter(datacenter)
@@ -118,5 +118,5 @@ class LastCopy:
 def _has_last_copy(replica_set: ReplicaSet, name: str, running: set[str]) -> bool:
     complete = set(replica_set.placement.all) - replica_set.unsynced
     complete.update([peer.name for peer in replica_set.everywhere() if replica_set.knows(peer)])
-    complete.update([former for each in replica_set.formers for former in each.placement.all])
+    complete.update([previous for each in replica_set.joint_quorums for previous in each.placement.all])
     return name in complete and complete.isdisjoint(running)

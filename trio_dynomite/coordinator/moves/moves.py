@@ -145,14 +145,14 @@ class Moves:
         share = None if cluster_map is None else cluster_map.share(roster.node.name)
         is_leaving = share is not None and share.is_leaving and not share.tokens
         has_all_data = own.state is NodeState.NORMAL and own.has_all_data and not own.data.no_quorum
-        has_all_data &= not self.table.awaited_formers
+        has_all_data &= not self.table.awaited_previous_owners
         obstacle = self.learning.obstacle or (self.handoff.obstacle if is_leaving else "")
         if reason := self.cluster.initial_sync.waits_for or (
             own.data.no_quorum and f"a quorum {own.data.no_quorum}"
         ):
             obstacle = f"lacks data: {reason}"
-        elif formers := self.table.lacking_formers:
-            obstacle = f"must read {' or '.join(formers)}: start it, {self.last_copy.or_give_up()}"
+        elif joint_quorums := self.table.lacking_previous_owners:
+            obstacle = f"must read {' or '.join(joint_quorums)}: start it, {self.last_copy.or_give_up()}"
         elif own.state is NodeState.STANDBY:
             obstacle = "is drained: let it serve again"
         has_hints = any(
@@ -254,7 +254,7 @@ class Moves:
 
     def _why_not_without(self, down: set[str], following: ClusterMap) -> str:
         """Why a step must not take slots from nodes that are down: their successors may lack writes."""
-        losers = [one.name for one in following.shares if one.name in down and one.former != one.tokens]
+        losers = [one.name for one in following.shares if one.name in down and one.previous != one.tokens]
         if not self.roster.store.capabilities.is_scannable:  # nothing is copied anyway
             return ""
         return next(filter(None, [self.last_copy.why_needed(name) for name in losers]), "")

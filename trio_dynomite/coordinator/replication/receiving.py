@@ -56,7 +56,7 @@ class Receiver:
         )
 
     def _replica_sets_of_frame(self, token: int, effects: Flat) -> list[ReplicaSet]:
-        """A frame of an earlier view may be of a former ring, and have several replica sets now."""
+        """A frame of an earlier view may be of a previous ring, and have several replica sets now."""
         if token == self.own.view_number:
             return [self.table.of_effects(effects)]
         return list(self.table.by_replica_set(effects))

@@ -202,7 +202,7 @@ class UncommittedTails:
                 peer.use()
 
     def _judges(self, tail: UncommittedTail) -> list[Peer]:
-        """Return the other present and former replicas that are members."""
+        """Return the other present and previous replicas that are members."""
         names = [name for one in tail.replica_sets for name in one.local_names] + sorted(tail.replicas)
         return [self.roster.peers[name] for name in dict.fromkeys(names) if name in self.roster.peers]
 

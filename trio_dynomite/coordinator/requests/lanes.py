@@ -173,7 +173,7 @@ class Lanes(dict["ReplicaSet", Lane]):
         self.count = 0
         """Requests so far: the order is the same on all lanes."""
         self.former: list[Lane] = []
-        """Lanes of a former ring, whose requests go first."""
+        """Lanes of a previous ring, whose requests go first."""
         self.is_watching = False
         """Whether it watches keys (WATCH): its reads must be as current as their versions."""
         self.joints: list[Any] = []

@@ -1,15 +1,16 @@
-"""Joint quorums: during a change of the ring, the former replicas of a range must agree, too.
+"""Joint quorums: during a change of the ring, the previous replicas of a range must agree, too.
 
-For a moment, some nodes use the former ring and others the new one. So each part of the ring whose replicas
-changed remembers the former ones. The rules:
+For a moment, some nodes use the previous ring and others the new one. So each part of the ring whose replicas
+changed remembers the previous ones. The rules:
 
-1. A new primary is ready only when it knows what the former replicas know.
-2. Quorum levels wait until a majority of the former replicas have moved, and were read since. Then the former
-   ring acknowledges no more writes, and this node has all that it did. One that recovers does not count.
+1. A new primary is ready only when it knows what the previous replicas know.
+2. Quorum levels wait until a majority of the previous replicas have moved, and were read since. Then the
+   previous ring acknowledges no more writes, and this node has all that it did. One that recovers does not
+   count.
 3. A replica that is new to its part counts for writes immediately, and for reads after its initial sync. When
-   all have synced, the former ones are forgotten.
+   all have synced, the previous ones are forgotten.
 
-`lacking_for_quorum` counts every such majority: of the present replicas, of the former ones, and of those
+`lacking_for_quorum` counts every such majority: of the present replicas, of the previous ones, and of those
 that decide about a write in doubt.
 """
 
@@ -37,7 +38,7 @@ def lacking_for_quorum(
 
 @define(eq=False)
 class JointQuorum:
-    """What a quorum needs of the former replicas of a range. Those that left the cluster do not count."""
+    """What a quorum needs of the previous replicas of a range. Those that left the cluster do not count."""
 
     placement: Placement
     local: str
@@ -50,12 +51,12 @@ class JointQuorum:
 
     @property
     def others(self) -> list[Peer]:
-        """The other former replicas in this datacenter that are still members."""
+        """The other previous replicas in this datacenter that are still members."""
         return [self.peers[name] for name in self.names if name in self.peers]
 
     @property
     def names(self) -> tuple[str, ...]:
-        """All former replicas in this datacenter."""
+        """All previous replicas in this datacenter."""
         return self.placement.in_datacenter(self.local)
 
     def awaited(self, found: Iterable[str]) -> list[Peer]:
@@ -74,12 +75,12 @@ class JointQuorum:
         self.moved.update([peer.name for peer in self.others if self.has_moved(peer)])
 
     def has_moved(self, peer: Peer) -> bool:
-        """Whether a former replica uses this node's ring, and was read since."""
+        """Whether a previous replica uses this node's ring, and was read since."""
         return peer.synced and peer.has_same_ring and peer.counts_for_quorums
 
     @property
     def is_left(self) -> bool:
-        """Whether a majority has moved, so that the former ring acknowledges nothing more."""
+        """Whether a majority has moved, so that the previous ring acknowledges nothing more."""
         return not self.awaited(self.moved)
 
     @property
@@ -95,6 +96,6 @@ class JointQuorum:
         return not self._lacking([peer.name for peer in reachable if peer.agrees(number)], reachable)
 
 
-def unsynced(placement: Placement, former: tuple[JointQuorum, ...]) -> frozenset[str]:
-    """Return the replicas that are missing in a former placement."""
-    return frozenset([name for name in placement.all if any(name not in f.placement.all for f in former)])
+def unsynced(placement: Placement, previous: tuple[JointQuorum, ...]) -> frozenset[str]:
+    """Return the replicas that are missing in a previous placement."""
+    return frozenset([name for name in placement.all if any(name not in f.placement.all for f in previous)])

@@ -83,7 +83,7 @@ class ReplicaSet:
     """Whether this node may answer reads from its copy."""
     lacks_keys: bool = False
     """Whether it has new slots that it has read from no complete copy. A write would find its key absent."""
-    formers: tuple[JointQuorum, ...] = ()
+    joint_quorums: tuple[JointQuorum, ...] = ()
     """The replicas before the ring changed, until all have moved."""
     unsynced: frozenset[str] = frozenset()
     """The replicas that are new here and have not finished their initial sync."""
@@ -136,20 +136,20 @@ class ReplicaSet:
 
     @property
     def holders(self) -> set[str]:
-        """The names of the present and the former replicas."""
-        return set(self.placement.all).union(*[former.placement.all for former in self.formers])
+        """The names of the present and the previous replicas."""
+        return set(self.placement.all).union(*[joint.placement.all for joint in self.joint_quorums])
 
     @property
     def is_shared(self) -> bool:
         """Whether this node has or learns a copy, or watches the replicas change."""
-        return self.is_replica or self.is_learned or bool(self.formers or self.unsynced)
+        return self.is_replica or self.is_learned or bool(self.joint_quorums or self.unsynced)
 
     def refresh(self, own: OwnState) -> None:
         """Update the replica set. `own` is this node's state."""
         self.is_catching_up = self.is_replica and own.data.will_count_soon
         self._choose_primary(own)
         is_normal, has_all_data = own.state is NodeState.NORMAL, own.has_all_data
-        if self.formers or self.unsynced:
+        if self.joint_quorums or self.unsynced:
             self._look_back(own)
         self.serves = self.is_replica and is_normal and (has_all_data or self.me not in self.unsynced)
         self._count_replicas(own)
@@ -176,7 +176,7 @@ class ReplicaSet:
         """Whether a majority of the replicas (or all that are reachable) accept this node, and were read.
 
         Then no other node can have writes acknowledged, and no acknowledged write is unknown here. After a
-        change of the ring, the same must hold for the former replicas."""
+        change of the ring, the same must hold for the previous replicas."""
         reachable = [peer for peer in self.copies if peer.counts_for_quorums]
         if len(writers := _writers(reachable)) < self.others_needed:
             # It can only write at DC_ONE, and needs no keys in doubt.
@@ -187,7 +187,7 @@ class ReplicaSet:
             reachable = writers  # quorum writes go only to those that agree
             agreeing = [peer.name for peer in writers if peer.agrees(self.number)]
         lacking = lacking_for_quorum(self.local_names, {self.me, *agreeing}, [one.name for one in reachable])
-        return not lacking and all([former.agrees(self.number) for former in self.formers])
+        return not lacking and all([joint.agrees(self.number) for joint in self.joint_quorums])
 
     @property
     def lacks_serving(self) -> bool:
@@ -234,23 +234,23 @@ class ReplicaSet:
 
     def _look_back(self, own: OwnState) -> None:
         """End the change of the ring once all replicas have finished it."""
-        for former in self.formers:
-            former.look()
+        for joint in self.joint_quorums:
+            joint.look()
         peers = [peer for peer in self.everywhere() if peer.name in self.unsynced]
         is_over = all([peer.is_open and peer.has_same_ring and peer.has_all_data for peer in peers])
-        is_over &= not own.data.is_recovering  # it may have to read the former ones
+        is_over &= not own.data.is_recovering  # it may have to read the previous ones
         if is_over and (own.has_all_data or self.me not in self.unsynced) and self.has_left:
-            self.formers, self.unsynced = (), frozenset()
+            self.joint_quorums, self.unsynced = (), frozenset()
 
     @property
     def is_stable(self) -> bool:
         """Whether this node has a copy, and no change of the ring is being prepared or finished."""
-        return self.is_replica and not (self.learners or self.formers or self.unsynced)
+        return self.is_replica and not (self.learners or self.joint_quorums or self.unsynced)
 
     @property
     def has_left(self) -> bool:
-        """Whether no write can be acknowledged by a former ring any more."""
-        return all([former.is_left for former in self.formers])
+        """Whether no write can be acknowledged by a previous ring any more."""
+        return all([joint.is_left for joint in self.joint_quorums])
 
     def may_block(self, level: Level) -> bool:
         """Whether a blocking command may run here. It must not be parked halfway, so it waits before, if its
@@ -272,7 +272,7 @@ class ReplicaSet:
     @property
     def may_recover(self) -> bool:
         """Whether a level that cannot be reached now may be soon, so that requests wait for it."""
-        return self.is_changing and not any([former.is_out_of_reach for former in self.formers])
+        return self.is_changing and not any([joint.is_out_of_reach for joint in self.joint_quorums])
 
     @property
     def _is_taken_over(self) -> bool:

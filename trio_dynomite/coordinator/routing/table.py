@@ -38,18 +38,18 @@ class RoutingTable:
     @property
     def is_changing(self) -> bool:
         """Whether any part of the ring is still changing."""
-        return any([replica_set.formers or replica_set.unsynced for replica_set in self.replica_sets])
+        return any([replica_set.joint_quorums or replica_set.unsynced for replica_set in self.replica_sets])
 
     @property
-    def awaited_formers(self) -> set[Peer]:
-        """The former replicas for lack of which a replica set has no quorum here."""
-        formers = [one for each in self.replica_sets if each.is_replica for one in each.formers]
-        return {peer for one in formers for peer in one.awaited(one.moved)}
+    def awaited_previous_owners(self) -> set[Peer]:
+        """The previous replicas for lack of which a replica set has no quorum here."""
+        joint_quorums = [one for each in self.replica_sets if each.is_replica for one in each.joint_quorums]
+        return {peer for one in joint_quorums for peer in one.awaited(one.moved)}
 
     @property
-    def lacking_formers(self) -> list[str]:
+    def lacking_previous_owners(self) -> list[str]:
         """The names of those that are not connected."""
-        return sorted([peer.name for peer in self.awaited_formers if not peer.is_up])
+        return sorted([peer.name for peer in self.awaited_previous_owners if not peer.is_up])
 
     def become(self, other: RoutingTable) -> None:
         """Take over the replica sets of another table."""
@@ -94,7 +94,7 @@ class RoutingTable:
             )
 
     def slots_held_by(self, name: str) -> set[int]:
-        """Return this node's slots of which node `name` is a present or a former replica."""
+        """Return this node's slots of which node `name` is a present or a previous replica."""
         slot_of = self.ring.partitioner.slot_of_position
         shared = [one for one in self.replica_sets if one.is_replica and name in one.holders]
         spans = [span for replica_set in shared for span in replica_set.spans]
@@ -102,11 +102,11 @@ class RoutingTable:
 
     def needed_among(self, unread: list[Peer], read: set[str]) -> list[Peer]:
         """Return the peers that hold keys of this node. Those that are down are needed only where no
-        majority of the former replicas was read."""
+        majority of the previous replicas was read."""
         holding, needed = set[str](), set[str]()
         for replica_set in [replica_set for replica_set in self.replica_sets if replica_set.is_replica]:
             holding |= replica_set.holders
-            if any([former.awaited(read) for former in replica_set.formers]):
+            if any([joint.awaited(read) for joint in replica_set.joint_quorums]):
                 needed |= replica_set.holders
         return [
             peer for peer in unread if peer.name in (needed if peer.liveness is Liveness.DOWN else holding)
@@ -114,8 +114,8 @@ class RoutingTable:
 
 
 @define(eq=False)
-class Formers:
-    """Finds the former replicas of each placement in a new ring."""
+class PreviousRing:
+    """Finds the previous replicas of each placement in a new ring."""
 
     ring: Ring
     before: RoutingTable
@@ -124,43 +124,43 @@ class Formers:
     local: str
     _overlaps: dict[Placement, dict[ReplicaSet, None]] = field(factory=dict)
     _went_to: dict[ReplicaSet, set[Placement]] = field(factory=dict)
-    """The new placements of each former replica set."""
+    """The new placements of each previous replica set."""
     _made: dict[Placement, JointQuorum] = field(factory=dict)
 
     def __attrs_post_init__(self) -> None:
-        former = self.before.ring
+        previous = self.before.ring
         for range_ in self.ring.ranges:
             found = self._overlaps.setdefault(range_.placement, {})
-            at = bisect_left(former.bounds, range_.first)
-            while at < len(former.ranges) and former.ranges[at].first <= range_.last:
-                replica_set = self.before.of_position(former.ranges[at].first)
+            at = bisect_left(previous.bounds, range_.first)
+            while at < len(previous.ranges) and previous.ranges[at].first <= range_.last:
+                replica_set = self.before.of_position(previous.ranges[at].first)
                 found[replica_set] = None
                 self._went_to.setdefault(replica_set, set()).add(range_.placement)
                 at += 1
 
     def same(self, placement: Placement) -> ReplicaSet | None:
-        """Return the former replica set with the same replicas and the same keys, if there is one."""
+        """Return the previous replica set with the same replicas and the same keys, if there is one."""
         overlaps = list(self._overlaps[placement])
         is_same = len(overlaps) == 1 and self._went_to[overlaps[0]] == {placement}
         return overlaps[0] if is_same and overlaps[0].placement == placement else None
 
     def of(self, placement: Placement) -> tuple[JointQuorum, ...]:
-        """Return the other former replicas of a placement, including those of changes that have not ended."""
+        """Return the other previous replicas of a placement, also those of changes that have not ended."""
         found: dict[Placement, JointQuorum] = {}
         for replica_set in self._overlaps[placement]:
-            found.update({former.placement: former for former in replica_set.formers})
+            found.update({joint.placement: joint for joint in replica_set.joint_quorums})
         for replica_set in self._overlaps[placement]:
-            found[replica_set.placement] = self._former(replica_set.placement)
+            found[replica_set.placement] = self._previous(replica_set.placement)
         replicas = set(placement.all)
-        return tuple(former for former in found.values() if set(former.placement.all) != replicas)
+        return tuple(joint for joint in found.values() if set(joint.placement.all) != replicas)
 
     def primary_since(self, placement: Placement) -> int:
-        """Return the view since which no former replica set of a placement has had another primary.
+        """Return the view since which no previous replica set of a placement has had another primary.
 
         A primary that was replaced before the ring changed must stay replaced (`succession.py`)."""
         return max([replica_set.succession.since for replica_set in self._overlaps[placement]])
 
-    def _former(self, placement: Placement) -> JointQuorum:
+    def _previous(self, placement: Placement) -> JointQuorum:
         if placement not in self._made:
             self._made[placement] = JointQuorum(placement, self.local, self.me, self.peers)
         return self._made[placement]
@@ -175,7 +175,7 @@ def make_replica_sets(
 ) -> RoutingTable:
     """The replica sets of `ring` as `node` sees them; where nothing changes, those of `before`."""
     made: dict[Placement, ReplicaSet] = {}
-    past = None if before is None else Formers(ring, before, peers, node.name, node.datacenter)
+    past = None if before is None else PreviousRing(ring, before, peers, node.name, node.datacenter)
     spans: dict[Placement, list[tuple[int, int]]] = {}
     for range_ in ring.ranges:
         spans.setdefault(range_.placement, []).append((range_.first, range_.last))
@@ -187,8 +187,8 @@ def make_replica_sets(
             replica_set.spans = tuple(stretches)
             replica_set.has_stamps = keyspace.store.capabilities.has_stamps
             if past is not None:
-                replica_set.formers = past.of(placement)
-            replica_set.unsynced = unsynced(placement, replica_set.formers)
+                replica_set.joint_quorums = past.of(placement)
+            replica_set.unsynced = unsynced(placement, replica_set.joint_quorums)
         replica_set.number = len(made)
         made[placement] = replica_set
     by_range = [made[range_.placement] for range_ in ring.ranges]

@@ -128,8 +128,8 @@ class Report(msgspec.Struct, array_like=True, kw_only=True):
     """Its clients' requests on keys of several primaries."""
     spanning_s: float | None = None
     """The mean time that these took; None without any."""
-    without_formers: list[int] = []
-    """The replica sets on which its quorums wait for former replicas."""
+    without_previous_owners: list[int] = []
+    """The replica sets on which its quorums wait for previous replicas."""
     without_keys: list[int] = []
     """Those whose keys it lacks, and waits for. After a restore, its peers cannot tell that from the ring."""
 
@@ -213,7 +213,7 @@ def report_of(server: Server, *, with_standings: bool = False) -> Report:
         users=(pack(server.users.newest), server.users.digest),
         spanning_per_s=spanning,
         spanning_s=rates["spanning_usec"] / spanning / 1e6 if spanning else None,
-        without_formers=[replica_set.number for replica_set in lasting if not replica_set.has_left],
+        without_previous_owners=[replica_set.number for replica_set in lasting if not replica_set.has_left],
         without_keys=[
             one.number for one in lasting if one.lacks_keys and coordinator.cluster.initial_sync.waits_for
         ],
@@ -243,7 +243,7 @@ def standing(replica_set: ReplicaSet, own: OwnState) -> Standing:
         [replica_set.may_know(peer) and peer.acknowledges for peer in replica_set.copies]
     )
     short = replica_set.write_shortfall
-    # Only the primary's former replicas count: see `unready`.
+    # Only the primary's previous replicas count: see `unready`.
     if not (replica_set.is_primary or replica_set.has_left):
         short = [
             shortfall(level, replica_set.racks, replica_set.local, replica_set.writers) for level in Level

@@ -143,8 +143,10 @@ def _of_node(server: Server) -> Iterator[Trouble]:
         yield Trouble("data_missing", reason=coordinator.cluster.initial_sync.waits_for)
     if coordinator.own.data.no_quorum:
         yield Trouble("no_quorum", reason=f"a quorum {coordinator.own.data.no_quorum}")
-    elif formers := ", ".join(coordinator.table.lacking_formers):
-        yield Trouble("no_quorum", reason=f"a quorum needs {formers}, which had keys before the ring changed")
+    elif previous_owners := ", ".join(coordinator.table.lacking_previous_owners):
+        yield Trouble(
+            "no_quorum", reason=f"a quorum needs {previous_owners}, which had keys before the ring changed"
+        )
     if deleted := coordinator.moves.from_file.needed:
         yield Trouble("replicas_deleted", reason=", ".join(deleted))
     if awaited := sorted({name for tail in coordinator.uncommitted.in_doubt for name in tail.waits_for}):

@@ -10,7 +10,7 @@ survive a loss of power, RocksDB's log must also be synced:
 
 After `CONFIG SET appendfsync always`, each turn that writes waits for a sync instead.
 
-At any durability, a node also syncs the slots that it has copied, before their former owners delete them.
+At any durability, a node also syncs the slots that it has copied, before their previous owners delete them.
 
 A failed sync counts as a failed disk (`coordinator/limits/full_disk.py`). The node then acknowledges nothing
 until it has reopened the database, which writes its log into tables.

@@ -136,8 +136,10 @@ class Target:
         for coordinator in [node.coordinator for node in nodes.values() if node.run_number]:
             replica_set = coordinator.table.of_key(self.key)
             is_near = coordinator.node.datacenter == home.node.datacenter
-            if is_near and (replica_set.formers or coordinator.table.ring.digest != home.table.ring.digest):
-                return  # the former ring may have acknowledged it
+            if is_near and (
+                replica_set.joint_quorums or coordinator.table.ring.digest != home.table.ring.digest
+            ):
+                return  # the previous ring may have acknowledged it
             if is_near and replica_set.is_replica:
                 held = self.held(record_on(coordinator), coordinator.turn.now_ms)
                 # The commit log has the effects of a locked key first.

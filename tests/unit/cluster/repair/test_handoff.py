@@ -1,4 +1,4 @@
-"""A former owner keeps its keys until the new one has stored them, and its leftovers delete none."""
+"""A previous owner keeps its keys until the new one has stored them, and its leftovers delete none."""
 
 from functools import partial
 
@@ -19,7 +19,7 @@ def with_an_added_node() -> Outcome:
     return check("wait 2; edit a1 a2 a3; start a3; end", nodes="a1 a2")
 
 
-def test_a_former_owner_keeps_the_keys_that_the_new_one_could_not_store() -> None:
+def test_a_previous_owner_keeps_the_keys_that_the_new_one_could_not_store() -> None:
     story = with_an_added_node()
     store = node(story, "a3").coordinator.store
     store.health.has_unstored = True
@@ -33,7 +33,7 @@ def test_a_former_owner_keeps_the_keys_that_the_new_one_could_not_store() -> Non
     assert handoff.is_done
 
 
-def test_a_former_owner_keeps_the_keys_until_the_new_one_has_synced_them() -> None:
+def test_a_previous_owner_keeps_the_keys_until_the_new_one_has_synced_them() -> None:
     story, wanted = with_an_added_node(), []
     taker = node(story, "a3")
     taker.coordinator.cluster.unsaved.sync = wanted.append
@@ -61,7 +61,7 @@ def after_a_handoff() -> Outcome:
     )
 
 
-def test_old_hints_of_a_former_owner_delete_no_key() -> None:
+def test_old_hints_of_a_previous_owner_delete_no_key() -> None:
     story = after_a_handoff()
     former, keys = node(story, "a1"), sorted(story.stage.cluster.stored_keys("b1"))
     hints = former.coordinator.roster.peers["b1"].hints
@@ -72,7 +72,7 @@ def test_old_hints_of_a_former_owner_delete_no_key() -> None:
     assert not hints
 
 
-def test_gc_horizons_left_on_a_former_owner_by_an_older_version_drop_no_restored_key() -> None:
+def test_gc_horizons_left_on_a_previous_owner_by_an_older_version_drop_no_restored_key() -> None:
     story = after_a_handoff()
     former, new = node(story, "a1"), node(story, "a2").coordinator
 

@@ -173,7 +173,7 @@ def test_outdated_copy_keeps_live_keys_if_the_gc_horizons_of_peers_differ(has_pa
 
 @pytest.mark.usefixtures("simulation")
 @pytest.mark.parametrize("is_collected", [False, True])
-def test_former_owner_deletes_a_large_slot_in_steps(
+def test_previous_owner_deletes_a_large_slot_in_steps(
     monkeypatch: pytest.MonkeyPatch, is_collected: bool
 ) -> None:
     monkeypatch.setattr(handoff, "_RECORDS_A_TURN", STEP)
@@ -201,7 +201,7 @@ def test_former_owner_deletes_a_large_slot_in_steps(
 
 
 @pytest.mark.parametrize("is_budget_spent", [False, True])
-def test_a_former_owner_keeps_the_keys_whose_hints_were_dropped(is_budget_spent: bool) -> None:
+def test_a_previous_owner_keeps_the_keys_whose_hints_were_dropped(is_budget_spent: bool) -> None:
     simulation, keys = Simulation(layout([2]), seed=1), KEYS[:STEP]
     simulation.start()
     write(simulation, b"MSET", *sorted(keys * 2))

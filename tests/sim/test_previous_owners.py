@@ -9,7 +9,7 @@ COLLECTING = {"repair.interval": 0.5, "repair.tombstone_grace": 0.3}
 DELETE = "delete a1; wait 6; expect-info a1 tombstones 0"
 
 
-def test_restored_replica_drops_no_key_for_the_gc_horizons_of_the_former_owner() -> None:
+def test_restored_replica_drops_no_key_for_the_gc_horizons_of_the_previous_owner() -> None:
     check(
         """
         wait 2; backup old b1; delete-beside a1; wait 5; expect-info a1 tombstones 0
@@ -22,7 +22,7 @@ def test_restored_replica_drops_no_key_for_the_gc_horizons_of_the_former_owner()
 
 
 def test_a_key_that_is_deleted_during_a_slow_edit_stays_deleted() -> None:
-    """b1 copies from the former ring, and the added nodes from b1."""
+    """b1 copies from the previous ring, and the added nodes from b1."""
     story = check(
         "wait 2; edit a1 a2 b2 b1 c1 c2; kill b1; start; wait 5; end",
         nodes="a1 a2 b1 b2",
@@ -81,7 +81,7 @@ def test_a_deleted_majority_that_runs_on_keeps_its_writes_when_it_is_listed_agai
 
 
 @pytest.mark.parametrize("seeds", [None, ""])
-def test_no_tombstone_is_collected_while_the_only_former_replica_with_some_writes_is_stopped(seeds) -> None:
+def test_no_tombstone_is_collected_while_the_only_previous_replica_with_some_writes_is_stopped(seeds) -> None:
     check(
         """
         wait 3; backup old c1; kill a1; wait 2; write b1; wait 0.2; kill; restore old c1
@@ -111,7 +111,7 @@ def test_a_backup_brings_no_deleted_key_back_after_the_other_replicas_were_rebui
         assert sorted(cluster.ask(name, "KEYS *", level="DC_ONE")) == sorted(others)
 
 
-def test_a_former_owner_hands_no_deleted_key_over_from_its_backup() -> None:
+def test_a_previous_owner_hands_no_deleted_key_over_from_its_backup() -> None:
     story = check(
         """
         add a2; start a2; settle; wait 8; backup old a1
