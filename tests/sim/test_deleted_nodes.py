@@ -282,3 +282,21 @@ def test_a_restarted_node_keeps_a_deleted_one_that_still_runs() -> None:
     assert cluster.logged("peer.down", "a1") == downs
     assert not cluster.logged("peer.refused", "a1")
     assert set(cluster.ask_each("a2", [f"SET {key} v" for key in range(20)])) == {"OK"}
+
+
+@pytest.mark.parametrize("seed", range(4))
+def test_a_dead_node_of_two_racks_leaves_after_all_were_killed_under_load(seed: int) -> None:
+    check("load; wait 0.5; kill; edit a1 b1 b2; start; expect-ready a1", nodes=FOUR, seed=seed)
+
+
+def test_a_new_node_does_not_wait_for_a_dead_one_before_it_copies() -> None:
+    story = check(
+        "wait 2; kill a2; wait 2; edit a1 a3 b1 c1; end",
+        nodes="a1 a2 b1 c1",
+        settings={"timeouts.warm_up": 30.0},
+    )
+    story.stage.cluster.reload("a1 b1 c1")
+
+    story.then("start a3; wait 8; end")
+
+    assert story.stage.cluster.accepts_clients("a3")

@@ -445,7 +445,7 @@ class UncommittedWrites(WriteGate):
             unsent = [
                 one
                 for one in (replica_set.batch, replica_set.direct)
-                if one.quorum_writes or (queue and one.effects)
+                if (one.quorum_writes and replica_set.has_quorum_frames) or (queue and one.effects)
             ]
             if queue or unsent:
                 since = self._first_since(replica_set)

@@ -59,10 +59,12 @@ class JointQuorum:
         """All previous replicas in this datacenter."""
         return self.placement.in_datacenter(self.local)
 
-    def awaited(self, found: Iterable[str]) -> list[Peer]:
-        """Return the other replicas of which some must still be found for a majority.
+    def awaited(self, found: Collection[str]) -> list[Peer]:
+        """Return the other replicas of which some must still be found, so that the rest are no majority.
 
-        If too many have stopped and kept no data, all the rest are enough."""
+        If too many have stopped and kept no data, all others are enough."""
+        if len({*self.names} - {self.me, *found}) < quorum(len(self.names)):  # as with one of two
+            return []
         return self._lacking(found, [peer for peer in self.others if not peer.is_wiped_out])
 
     def _lacking(self, found: Iterable[str], expected: list[Peer]) -> list[Peer]:
