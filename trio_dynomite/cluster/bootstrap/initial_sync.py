@@ -108,6 +108,10 @@ class InitialSync:
         unheard = [peer for peer in roster.peers.values() if self._may_know(peer)]
         if self.syncs.knows_previous_owners:
             unheard = roster.coordinator.table.needed_among(unheard, self.sources.read)
+        elif not roster.own.ring.nodes[roster.node.name].tokens and any(
+            [peer.synced for peer in roster.awake]
+        ):
+            unheard = [peer for peer in unheard if peer.liveness is not Liveness.DOWN]  # nothing is missing
         is_time = roster.turn.mono_s - self._began_s > roster.settings.warm_up_s and not self.syncs
         if (unheard and not is_time) or self.syncs.to_copy():
             return
