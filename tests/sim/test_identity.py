@@ -241,6 +241,7 @@ def test_a_node_that_reaches_itself_at_the_address_of_a_peer_does_not_blame_that
     cluster = on_disks()
     cluster.kill("a1 b1")
     cluster.redirect("b1", "a1")
+    cluster.wait(0.1)  # or c1 may still have its link to the last run
 
     start(cluster, "a1", 5)
 

@@ -27,6 +27,8 @@ def verdict(steps, nodes, **setup):
 @pytest.mark.parametrize("owner", LOSSES)
 def test_ignoring_a_newer_backup_that_is_put_back_loses_its_keys(owner, monkeypatch):
     nodes, steps = LOSSES[owner]
+    for other in LOSSES.keys() - {owner}:  # it may notice the same backup
+        monkeypatch.setattr(other, "note_return", lambda *args: False)
     assert not verdict(steps, nodes, settings=SOON)
 
     monkeypatch.setattr(owner, "note_return", lambda *args: False)
