@@ -16,6 +16,10 @@ present one. The rules, which `testing/invariants.py` asserts after every simula
 
 `bootstrap/` decides when the first two end, and `recovery/lag.py` the third. A node loses and misses writes
 as a whole, so only MISSING and the copy that follows it differ between its ranges.
+
+Peers learn the states from each heartbeat (`OwnState.report`): no `has_all_data` while a range is MISSING or
+being copied, `Condition.NO_QUORUM` for RECOVERING, and `Condition.COPIES` for LAGGING. `NodeState` is about
+the process instead: it becomes NORMAL when the first initial sync has ended, and STANDBY when it is drained.
 """
 
 from __future__ import annotations
@@ -35,7 +39,7 @@ class RangeState(enum.IntEnum):
     """The state of one range. Each allows what the lower ones do."""
 
     MISSING = enum.auto()
-    """It was never copied, or was wiped. The node stores the primary's writes."""
+    """It was never copied, or was wiped. The node stores and acknowledges the primary's writes."""
     RECOVERING = enum.auto()
     """It may lack acknowledged writes. That is good enough for `DC_ONE`."""
     LAGGING = enum.auto()
@@ -90,7 +94,7 @@ class ReplicaState:
 
     @property
     def is_recovering(self) -> bool:
-        """Whether the node may lack writes that it has acknowledged."""
+        """Whether the node may have lost acknowledged writes, so that all its ranges are RECOVERING."""
         return self.recovery is Recovery.UNDER_WAY
 
     @property

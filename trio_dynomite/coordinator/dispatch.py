@@ -174,7 +174,7 @@ class Dispatcher:
     ) -> bytes | None:
         reason = replica_set.read_shortfall[caller.read_level]
         if reason is not None:
-            # Another node's read goes back undone: other replicas may wait for no former one.
+            # Another node's read goes back undone: another replica may have finished the change already.
             is_returned = replica_set.is_changing and caller.lanes is None
             if (replica_set.may_recover or is_returned) and not self.keyspace.may_block:
                 return self.forwarder.until_agreed(replica_set, spec, args, caller)

@@ -9,19 +9,21 @@ The invariants:
 3. A replica counts a frame only if no other primary can have acted since it accepted the sender
    (`replication/receiving.py`).
 
-Any two majorities share a replica. So a ready primary knows every acknowledged quorum write, and its
-predecessor gets no more of them acknowledged.
+Any two majorities share a replica. So a primary that reaches one knows every acknowledged quorum write, and
+its predecessor gets no more of them acknowledged. A primary that reaches none serves only `DC_ONE`.
 
-`Failover` has the steps in their order. When `a` fails, and `b` and `c` remain:
+`Failover` has its part of each step, in their order. When `a` fails, and `b` and `c` remain:
 
 1. Both notice it (`cluster/liveness/failure_detector.py`), and choose `b`: the first replica of the range
    that can write and does not lag (`ReplicaSet.refresh`). Requests for the range are parked.
 2. Both begin a new view, and report it.
-3. `b` syncs with `c` (`cluster/recovery/syncs.py`), whose answer says that it accepts `b`.
-4. `b` is ready (`ReplicaSet.check_ready`), and the parked requests run.
+3. In its next tick, `b` syncs with `c` (`cluster/recovery/syncs.py`), whose answer says that it accepts `b`.
+4. `b` is ready (`ReplicaSet.check_ready`), and the parked requests run (`Dispatcher.dispatch_to`).
 
-A drain, a full disk and the return of `a` take the same steps. `replication/tails.py` decides about the
-writes that `a` has left unacknowledged.
+When `a` returns, it gets its hints and catches up: by `cluster/bootstrap/initial_sync.py` after a restart, or
+by `cluster/recovery/lag.py` after a cut or a pause. `replication/tails.py` decides about the writes that it
+has left unacknowledged. Then it takes over by the same four steps. So does a successor after a drain or a
+full disk.
 """
 
 from __future__ import annotations
@@ -106,7 +108,7 @@ class Failover:
             self.on_serving()
 
     def lets_others_write(self) -> bool:
-        """Whether others should be primary while it copies. If their quorums need it, writes better wait."""
+        """Whether others should be primary while this node copies. Not if their quorums need it anyway."""
         if not (self.own.data.has_unlearned and self.roster.settings.writes_quorums):
             return self.own.data.has_unlearned
         return all([one.has_quorum_of_others for one in self.table.replica_sets if one.is_replica])

@@ -268,7 +268,7 @@ def make_snapshotter(
         node=coordinator.node.name,
         partitioner=coordinator.table.ring.partitioner.fingerprint,
         every_s=settings.storage.snapshot_every,
-        is_catching_up=coordinator.cluster.syncs.is_catching_up,
+        is_catching_up=coordinator.cluster.syncs.reads_nearby,
         turn=turn,
         log=log_event,
     )

@@ -21,7 +21,7 @@ class Metadata:
     """The metadata of one store. Once it is open, only the `keep` methods change what is stored."""
 
     identity: bytes = b""
-    """Identifies the owner of the records (`cluster/identity.py`)."""
+    """The owner of the records, and what it knows about them (`cluster/bootstrap/stored.py`)."""
     members: bytes = b""
     """The members of the owner's cluster (`membership/stored.py`)."""
     libraries: bytes = b""

@@ -157,7 +157,7 @@ def report_view(cluster: Cluster, view_number: int, accepts: Accepts) -> None:
     """All peers, which were read in their view 5, report another one."""
     coordinator = cluster.coordinator
     for peer in coordinator.roster.peers.values():
-        peer.token, peer.ring_digest = 5, coordinator.own.ring.digest
+        peer.view_number, peer.ring_digest = 5, coordinator.own.ring.digest
         report = Report(NodeState.NORMAL, EPOCH_MS, view_number, peer.ring_digest, has_all_data=True)
         coordinator.cluster.heartbeats.hear(peer, report, accepts)
 

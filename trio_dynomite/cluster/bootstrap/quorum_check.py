@@ -43,7 +43,7 @@ class QuorumCheck:
         self._check_ring()
         reason, is_soon = self.members.discovery.no_quorum, False
         if own.data.is_recovering and (own.has_all_data or roster.has_served):
-            read = self.sources.read | {peer.name for peer in roster.peers.values() if peer.was_learned}
+            read = self.sources.read | {peer.name for peer in roster.peers.values() if peer.was_synced}
             read -= self.sources.withheld.keys()  # a write in doubt may cover the one that this node has lost
             if awaited := self._may_have_lost_writes(read):
                 reason = f"needs {awaited}: {roster.node.name} may have lost writes, and has not read there"

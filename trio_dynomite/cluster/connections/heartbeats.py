@@ -84,8 +84,8 @@ class Heartbeats:
         if counted is not peer.counts_for_quorums:
             peer.unsync()  # it has learned writes that this node may lack, too
             self.roster.coordinator.failover.replica_sets_changed(peer)
-        if (peer.synced or peer.unchanged) and peer.token != report.view_number:
-            self.roster.disagree(peer, [number for number, since in accepts if since <= peer.token])
+        if (peer.synced or peer.unchanged) and peer.view_number != report.view_number:
+            self.roster.disagree(peer, [number for number, since in accepts if since <= peer.view_number])
         has_moved = peer.ring_digest != ring_digest or peer.rank != rank
         if peer.ring_digest != ring_digest:
             self.roster.coordinator.sender.send_all()  # under the agreement that they were made under

@@ -4,8 +4,8 @@
 
 1. In LIMBO, the peer's requests in flight have failed and its missed writes become hints, but no other node
    takes over. A node begins with all its peers there.
-2. A peer that may still run is DOWN only when its leases have ended (`leases.py`). Gossip can extend LIMBO
-   (`gossip_view.py`), and so does a pause of this node.
+2. A peer that may still run is DOWN only when its leases have ended (`leases.py`). A pause of this node
+   extends LIMBO. So can gossip, which also ends it for a peer that announces its stop (`gossip_view.py`).
 3. Only a link that opens makes a peer UP. One that sleeps (`neighbours.py`) stays so until a call fails.
 
 The task that connects to the peer (`network/supervisor.py`) reports failures, and is cancelled by `on_down`.

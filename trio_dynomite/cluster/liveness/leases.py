@@ -1,7 +1,8 @@
 """Leases: a primary acts only while its replicas cannot have replaced it.
 
 A lease begins when this node sends a ping that the peer answers, and is shorter than `down_after_s`. So a
-node that is cut off or paused stops before any peer declares it down.
+node that is cut off or paused stops before any peer declares it down. It acts again, at `DC_ONE` only, once
+it has given up its links to them.
 """
 
 from __future__ import annotations

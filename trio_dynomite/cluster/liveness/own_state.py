@@ -28,7 +28,7 @@ class OwnState:
     is_copying: bool = False
     """It reports that it lags or copies new slots, so that another replica is primary."""
     view_number: int = 1
-    """Grows whenever this node sees another primary on any replica set. 0 is never used."""
+    """Grows when a primary changes on which a peer may rely. 0 is never used."""
     primaries: list[str] = field(factory=list)
     """The name of each replica set's primary, as this node sees it."""
     flags: int = BASELINE | Condition.ONLY_QUORUMS

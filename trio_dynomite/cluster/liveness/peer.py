@@ -64,7 +64,7 @@ class Peer(Contact):
     """This node has all of its data, and neither its state nor the primaries have changed since."""
     lacks_since_s: float = inf
     """The monotonic time since which it reports `Condition.LACKS_WRITES`."""
-    was_learned: bool = False
+    was_synced: bool = False
     """This node has completed a sync with it since the start."""
     has_sent_common: bool = False
     """This node has received the cluster-wide data (users, scripts) from it."""
@@ -72,8 +72,8 @@ class Peer(Contact):
     """Monotonic time at which that arrived on its connection to this node; -inf without one."""
     lacks_libraries: bool = False
     """It has missed a change of functions that this node has."""
-    token: int = 0
-    """Its view number at the last sync. It accepts this node's writes until their primary changes."""
+    view_number: int = 0
+    """Its view number at the last sync. Frames from this node carry it as their fencing token."""
     synced_view: int = 0
     """This node's view number when the peer last synced with it."""
     leased_s: float = 0.0
@@ -149,7 +149,7 @@ class Peer(Contact):
 
     @property
     def counts_for_quorums(self) -> bool:
-        """Whether it is up, and does not report that it may lack acknowledged writes."""
+        """Whether its acknowledgements count. For reads, it also needs the data (`ReplicaSet.knows`)."""
         return self.is_up and not self.flags & Condition.NO_QUORUM
 
     @property
@@ -218,9 +218,9 @@ class Peer(Contact):
 
     def agrees(self, number: int) -> bool:
         """Whether it accepts this node as primary of replica set `number`, and this node has all its data."""
-        return self.accepts(number) and not self.is_read_in_part
+        return self.agrees_at_dc_one(number) and not self.is_read_in_part
 
-    def accepts(self, number: int) -> bool:
+    def agrees_at_dc_one(self, number: int) -> bool:
         """Like `agrees`, but it may have kept its writes in doubt to itself."""
         return self.grants_lease and number in self.agreed and (self.synced or number in self.unchanged)
 

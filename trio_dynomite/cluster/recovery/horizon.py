@@ -1,4 +1,4 @@
-"""What a horizon proves. Only this module lets one from another node change anything here.
+"""What a horizon proves. Only this module takes one from another node, and drops records for it.
 
 A slot's **GC horizon** says that all its replicas had every older write, so older tombstones are gone. Rounds
 find such a time (`repair/tombstones.py`, and `coordinator/limits/garbage.py` in a full cache). The rules:
@@ -11,12 +11,16 @@ find such a time (`repair/tombstones.py`, and `coordinator/limits/garbage.py` in
    to it remove none of its records, and no tombstones here. The next round waits for it, and replaces them.
 4. These timestamps are stored, and every node passes all of them on before any horizon.
 5. In a divided slot, a horizon speaks only for the parts that its sender holds (`second_hand.py`).
+
+Live records are dropped in two places: by `PeerHorizons` in a sync, and by `HandoffHorizons` in slots that
+this node no longer owns. Once it has a horizon, `Store.merge` ignores older records of unknown keys, and
+`Replica.record_of` sends such keys as deleted. Both get their exceptions from here.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from itertools import compress
+from itertools import compress, islice
 from typing import Any
 
 from attrs import define, field
@@ -31,8 +35,8 @@ from trio_dynomite.data.effect import unpack_record
 from trio_dynomite.data.stamp import horizon_at, is_partial, pack, unpack
 from trio_dynomite.protocol.calls import RaiseHorizon, Share
 from trio_dynomite.storage.contract import SLOTS
-from trio_dynomite.storage.store import OUTDATED
-from trio_dynomite.storage.tombstones import copy_afresh, drop_until, slots_with_garbage
+from trio_dynomite.storage.store import OUTDATED, Store
+from trio_dynomite.storage.tombstones import Sweep, copy_afresh, drop_until, slots_with_garbage
 from trio_dynomite.topology.divided import holds, is_divided, part_ends
 
 LATECOMERS = b"late members"
@@ -82,10 +86,6 @@ class Horizons:
         else:
             self.collector.collect_one(slot, horizon)
 
-    def drop_handed_over(self, slot: int, horizon: int, keys: Iterable[bytes] | None = None) -> None:
-        """Drop what the new owners of a slot may have deleted. It would be valid if the slot came back."""
-        drop_until(self.roster.store, slot, horizon, keys)
-
     def clear(self, slot: int) -> None:
         """Remove the horizon of a slot that was handed over. Peers would take its keys for deleted."""
         if self.roster.store.horizons[slot]:
@@ -120,7 +120,7 @@ class Horizons:
 
     def _is_unread(self, name: str) -> bool:
         peer = self.roster.peers.get(name)
-        return peer is not None and not peer.was_learned and bool(self.roster.replica.slots_shared_with(peer))
+        return peer is not None and not peer.was_synced and bool(self.roster.replica.slots_shared_with(peer))
 
     def horizons_of(self, name: str, slots: Iterable[int], told: dict[int, int]) -> dict[int, int]:
         """The horizons for merging a member's records: those it has `told`, or ours from before it was met.
@@ -232,7 +232,7 @@ class PeerHorizons:
     peer: Peer
     second_hand: SecondHand
     withheld: set[int]
-    """The sync's."""
+    """Slots of which the peer has left out keys in this sync."""
     is_outdated: bool
     """This node's copy may have missed a collection of tombstones."""
     dropped: int = 0
@@ -241,7 +241,7 @@ class PeerHorizons:
     @property
     def is_wanted(self) -> bool:
         """Whether this node may lack the horizons of equal slots."""
-        return self.is_outdated or not (self.peer.was_learned and self.roster.own.has_all_data)
+        return self.is_outdated or not (self.peer.was_synced and self.roster.own.has_all_data)
 
     def take_equal(self, horizon: int, slots: list[int], asked: Mapping[int, int], *, is_mixed: bool) -> None:
         """Take the peer's horizon for slots that still have the `asked` digests, so nothing must be removed.
@@ -278,7 +278,7 @@ class PeerHorizons:
         store = self.roster.store
         if slot in self.second_hand.lacking:
             return False
-        is_old = (store.is_restored and not self.peer.was_learned) or slot in self.roster.own.data.stale
+        is_old = (store.is_restored and not self.peer.was_synced) or slot in self.roster.own.data.stale
         is_old |= self.is_outdated or self.horizons.may_have_missed(horizon)
         # It may have got outdated copies from the holder of another part.
         is_old |= not self.roster.own.has_all_data and is_divided(self.roster.own.ring, slot)
@@ -336,4 +336,41 @@ class PeerHorizons:
 
     def _was_read(self, name: str) -> bool:
         """Whether a node was read in this run. One that has left the cluster need not be."""
-        return name not in self.roster.peers or self.roster.peers[name].was_learned
+        return name not in self.roster.peers or self.roster.peers[name].was_synced
+
+
+@define(eq=False)
+class HandoffHorizons:
+    """What the horizons of the new owners do to slots that this node hands over."""
+
+    horizons: Horizons
+    store: Store
+    dropping: Sweep | None = None
+    """A huge slot that takes a horizon in steps. Its comparison repeats its question until then."""
+
+    def take(self, slot: int, horizon: int) -> None:
+        """Drop what the new owners may have deleted. It would count as valid if the slot came back."""
+        store = self.store
+        if horizon <= store.horizons[slot]:
+            return
+        if not store.is_huge(slot):
+            drop_until(store, slot, horizon)
+            self.horizons.adopt(slot, horizon)
+        elif self.dropping is None:
+            self.dropping = Sweep(slot, horizon, store.keys(slot))
+            store.early_horizons[self] = lambda one, key: horizon if one == slot else 0
+
+    def go_on(self, count: int) -> None:
+        """Look at so many more keys of the huge slot."""
+        left = self.dropping
+        assert left is not None
+        if keys := list(islice(left.keys, count)):
+            drop_until(self.store, left.slot, left.horizon, keys)
+        else:
+            self.stop()
+            self.horizons.adopt(left.slot, left.horizon)
+
+    def stop(self) -> None:
+        """Leave the huge slot as it is."""
+        self.dropping = None
+        self.store.early_horizons.pop(self, None)

@@ -63,7 +63,7 @@ class Sync:
     """Number of records that were new here."""
     has_differences: bool = False
     """Whether there were any, or a large record differs that is being pulled."""
-    token: int | None = None
+    view_number: int | None = None
     """The number of the peer's view."""
     primaries: list[str] = field(factory=list)
     """The primary of each replica set in the peer's view."""
@@ -172,10 +172,14 @@ class Sync:
             self._fail()
             return
         page: Slots = answer
-        if self.token not in (None, page.view_number):
+        if self.view_number not in (None, page.view_number):
             self._fail()
             return
-        self.token, self.primaries, self.ring_digest = page.view_number, page.primaries, page.ring_digest
+        self.view_number, self.primaries, self.ring_digest = (
+            page.view_number,
+            page.primaries,
+            page.ring_digest,
+        )
         self.horizons.hear(page.latecomers)
         if page.withheld:  # during a change of the ring, the peer names those of all its replica sets
             self.withheld.update(set(page.withheld).intersection(self.slots))

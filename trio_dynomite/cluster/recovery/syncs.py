@@ -1,8 +1,8 @@
 """Decide which peers a node syncs with (`sync.py`), and note what it then knows of them.
 
 A neighbour is read again whenever its link, its ring or either node's view of the primaries has changed. The
-last page names the replica sets for which it accepts this node as primary. A new primary acts when it has
-read a majority that accepts it.
+last page names the replica sets for which it accepts this node as primary. A new primary waits for these
+answers (`coordinator/failover.py`).
 """
 
 from __future__ import annotations
@@ -68,7 +68,7 @@ class Syncs:
         awake, needs = self.roster.awake, self.roster.coordinator.failover.needs_agreement_of
         return [peer for peer in awake if peer.needs_sync or (peer.is_drained_and_unread and needs(peer))]
 
-    def is_catching_up(self) -> bool:
+    def reads_nearby(self) -> bool:
         """Whether this node reads a peer of its datacenter, or is about to."""
         peers = [*self._wanted(), *[sync.peer for sync in self]]
         return not all(map(self.roster.is_far, peers))
@@ -188,7 +188,7 @@ class Syncs:
                     "sync.dropped", peer=peer.name, records=ended.peer_horizons.dropped, why="collected since"
                 )
             if complete and peer.link is link:
-                self._learned(peer, ended)
+                self._note_synced(peer, ended)
 
         sync = self.under_way[peer.name] = self.make(peer, self._slots_of(peer), done)
         if self.knows_previous_owners and roster.coordinator.table.is_changing:
@@ -223,13 +223,13 @@ class Syncs:
         first = len(slots) * near.index(peer.name) // len(near)
         return slots[first:] + slots[:first]
 
-    def _learned(self, peer: Peer, ended: Sync) -> None:
+    def _note_synced(self, peer: Peer, ended: Sync) -> None:
         """Note that this node has all data of a peer, and which primaries that accepts."""
         roster = self.roster
-        peer.synced, peer.token, peer.unchanged = True, ended.token or 0, frozenset()
+        peer.synced, peer.view_number, peer.unchanged = True, ended.view_number or 0, frozenset()
         peer.is_read_in_part = bool(ended.withheld)
         if not ended.withheld:  # otherwise, the next sync may still have to drop deleted keys
-            peer.was_learned = True
+            peer.was_synced = True
             self.losses.note_read(peer)
         ended.note_read()
         agreed = enumerate(ended.primaries) if ended.ring_digest == roster.own.ring.digest else ()

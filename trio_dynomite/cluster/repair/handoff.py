@@ -16,11 +16,11 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
+from trio_dynomite.cluster.recovery.horizon import HandoffHorizons
 from trio_dynomite.cluster.repair.comparison import Comparison, Repairing
 from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.frames import Condition
 from trio_dynomite.storage.contract import SLOTS
-from trio_dynomite.storage.tombstones import Sweep
 from trio_dynomite.topology.spans import common
 
 if TYPE_CHECKING:
@@ -56,8 +56,7 @@ class Handoff:
     """The keys that are left in the last of them."""
     _is_opening: bool = False
     """The store calls `_forget` when it has read that slot."""
-    _dropping: Sweep | None = None
-    """A huge slot that takes a GC horizon in steps. Its comparison repeats its question until then."""
+    _horizons: HandoffHorizons = field(init=False)
     _holders: set[Peer] = field(factory=set)
     """The replicas of the slots that are compared."""
     _needed: set[Peer] = field(factory=set)
@@ -65,6 +64,7 @@ class Handoff:
     _next_s: float = 0.0
 
     def __attrs_post_init__(self) -> None:
+        self._horizons = HandoffHorizons(self.repairing.horizons, self.roster.store)
         self.roster.neighbours.holders.append(self._hold_links)
 
     def _hold_links(self) -> None:
@@ -78,26 +78,7 @@ class Handoff:
 
     def take_horizon(self, slot: int, horizon: int) -> None:
         """Apply a GC horizon that was decided without this node."""
-        store = self.roster.store
-        if horizon <= store.horizons[slot]:
-            return
-        if not store.is_huge(slot):
-            self.repairing.horizons.drop_handed_over(slot, horizon)
-            self.repairing.horizons.adopt(slot, horizon)
-        elif self._dropping is None:
-            self._dropping = Sweep(slot, horizon, store.keys(slot))
-            store.early_horizons[self] = lambda one, key: horizon if one == slot else 0
-
-    def _drop(self, left: Sweep) -> None:
-        if keys := list(islice(left.keys, _RECORDS_A_TURN)):
-            self.repairing.horizons.drop_handed_over(left.slot, left.horizon, keys)
-        else:
-            self._stop_dropping()
-            self.repairing.horizons.adopt(left.slot, left.horizon)
-
-    def _stop_dropping(self) -> None:
-        self._dropping = None
-        self.roster.store.early_horizons.pop(self, None)
+        self._horizons.take(slot, horizon)
 
     def ended(self, comparison: Comparison) -> None:
         """Go on after a comparison."""
@@ -109,13 +90,13 @@ class Handoff:
         if self._comparison is not None:
             self._comparison.is_over = True
         self._comparison, self._compared, self._leaving, self._keys = None, None, [], None
-        self._stop_dropping()
+        self._horizons.stop()
         self._next_s = 0.0
 
     @property
     def is_busy(self) -> bool:
         """Whether slots are being handed over."""
-        return bool(self._comparison or self._compared or self._leaving or self._dropping)
+        return bool(self._comparison or self._compared or self._leaving or self._horizons.dropping)
 
     @property
     def is_done(self) -> bool:
@@ -128,8 +109,8 @@ class Handoff:
 
     def tick(self) -> None:
         """Do the next step."""
-        if self._dropping is not None:
-            self._drop(self._dropping)
+        if self._horizons.dropping is not None:
+            self._horizons.go_on(_RECORDS_A_TURN)
         elif self._leaving:
             if not self._is_opening:
                 self._forget()
@@ -164,7 +145,7 @@ class Handoff:
             self.repairing.syncs.sources.data_ring.release(slots)
             self.keep()
 
-    def _lagging(self, holders: Iterable[Peer]) -> list[str]:
+    def _unready(self, holders: Iterable[Peer]) -> list[str]:
         """Return the replicas that do not serve all their slots in this ring, or have not saved them."""
         return [
             peer.name
@@ -183,9 +164,9 @@ class Handoff:
             self._next_s = now_s + _AGAIN_S
             nearest = min(holders, key=lambda p: (p.node.datacenter != me.datacenter, p.node.rack != me.rack))
             self._needed.update(holders)
-            if lagging := self._lagging(holders):
+            if unready := self._unready(holders):
                 self.obstacle = (
-                    f"hands its keys over when their replicas serve and save them ({', '.join(lagging)})"
+                    f"hands its keys over when their replicas serve and save them ({', '.join(unready)})"
                 )
                 continue
             self._release(whole)
@@ -217,7 +198,7 @@ class Handoff:
     def _wait_for(self, compared: Comparison) -> None:
         """Wait until the peer has all records that it lacked. If hints were dropped, compare again."""
         peer = compared.peer
-        if peer.link is not compared.link or self._lagging(self._holders):
+        if peer.link is not compared.link or self._unready(self._holders):
             self._compared = None
         elif not peer.hints and not peer.is_delivering:
             self._compared = None

@@ -1,10 +1,15 @@
 """Changes of the ring: agree on the next epoch of the cluster map, copy slots, and take the steps of a move.
 
-    a command (`topology/changes.py`, `lost.py`), or a file (`from_file.py`, `topology/listed.py`)
+    a new node finds its cluster (`cluster/map/discovery.py`), and serves without slots
+      → a command (`topology/changes.py`, `lost.py`) or a file (`from_file.py`) asks for a change
       → `proposals.py` → `voting.py`: the next epoch has new targets
       → `learning.py`: the future owners copy
-      → `moves.py`, `topology/steps.py`: one rack switches, then the next
-      → `cluster/repair/handoff.py`: the previous owners delete
+      → `moves.py`, `topology/steps.py`: a further epoch switches one rack
+      → `coordinator/adoption.py`, `cluster/bootstrap/initial_sync.py`: the replicas read the last writes
+      → the next rack switches; `cluster/repair/handoff.py`: the previous owners delete
+
+Each epoch reaches a node in `Exchanges.hear` (`cluster/map/exchanges.py`). That leads to `Adoption.adopt` if
+the owners have changed, and then always to `Moves.follow`.
 
 The rules:
 

@@ -151,8 +151,8 @@ class Moves:
             own.data.no_quorum and f"a quorum {own.data.no_quorum}"
         ):
             obstacle = f"lacks data: {reason}"
-        elif joint_quorums := self.table.lacking_previous_owners:
-            obstacle = f"must read {' or '.join(joint_quorums)}: start it, {self.last_copy.or_give_up()}"
+        elif unread := self.table.lacking_previous_owners:
+            obstacle = f"must read {' or '.join(unread)}: start it, {self.last_copy.or_give_up()}"
         elif own.state is NodeState.STANDBY:
             obstacle = "is drained: let it serve again"
         has_hints = any(
@@ -195,7 +195,7 @@ class Moves:
         place = node.place
         if settings.replaces:
             return changes.take_place(cluster_map, node.name, place, settings.replaces)
-        # A file with tokens need not list the rest of its rack, and those of the chart do not.
+        # A file with tokens need not list the rest of its rack, and those of the Helm chart do not.
         rack_size = None if settings.has_tokens else settings.rack_size
         return changes.join(cluster_map, node.name, place, settings.weight, rack_size)
 

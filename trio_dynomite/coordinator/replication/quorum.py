@@ -282,7 +282,9 @@ class Confirmation(WriteReply):
     def __attrs_post_init__(self) -> None:
         replica_set = self.replica_set
         self._tokens = [
-            (one.link, one.token) for one in replica_set.copies if one.link and one.agrees(replica_set.number)
+            (one.link, one.view_number)
+            for one in replica_set.copies
+            if one.link and one.agrees(replica_set.number)
         ]
 
     def _ask_all(self, compared: list[Peer]) -> None:

@@ -71,7 +71,7 @@ class Terms:
         """Note a quorum frame. After the first one of a term, copy the primary's records."""
         self._raise(self._written, replica_set.spans, primary.node.id, clock)
         self._last_frame[replica_set] = clock
-        if self._followed.get(replica_set) != (term := (primary, token, primary.token)):
+        if self._followed.get(replica_set) != (term := (primary, token, primary.view_number)):
             self._followed[replica_set], self._to_copy[replica_set] = term, primary
             self.roster.turn.soon(self.tick)
 

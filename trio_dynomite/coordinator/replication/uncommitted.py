@@ -158,13 +158,13 @@ class UncommittedWrites(WriteGate):
         A replica counts once, and a full one not at all: in the hope for its acknowledgement, a batch that
         another has dropped would hold up the replica set until its deadline."""
         assert peer.link is not None
-        way = peer.link, peer.token
+        way = peer.link, peer.view_number
         for pending in self._pending.get(replica_set, ()):
             if pending.sent.get(peer) != way:
                 counts = peer not in pending.sent and (peer.acknowledges or not pending.batch.quorum_writes)
                 batch = pending.batch if counts else Batch()
                 pending.sent[peer] = way
-                token = peer.token | QUORUM_FRAME | (JOINT if pending.batch.is_joint else 0)
+                token = peer.view_number | QUORUM_FRAME | (JOINT if pending.batch.is_joint else 0)
                 peer.link.wait_for_storage()
                 if pending.guard:
                     peer.link.outbox.write(pending.guard)

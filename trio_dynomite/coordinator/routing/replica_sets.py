@@ -1,8 +1,8 @@
 """Replica sets: which node is primary for a key, and which have copies.
 
 A replica set is one placement of the ring, as this node sees it now: primary, replicas, and the levels that
-can be reached. It changes only if a peer connects, disconnects or changes its state (`refresh`). Requests
-just read it.
+can be reached. It is updated when a peer connects, disconnects or changes its state (`refresh`), and when a
+sync or a lease ends (`check_ready`). Requests just read it.
 
 `levels.py` computes what each level needs, and `succession.py` remembers the primaries. The batches belong to
 `replication/sending.py`; the replica set only holds them, so that a write finds its batch without a lookup.
@@ -169,7 +169,7 @@ class ReplicaSet:
             self.succession.begin_term()
             self.sent = Batch()  # this node may have writes that no other replica has
         elif not self.is_ready:
-            self.batch.is_urgent = True  # under the agreement that it was made under
+            self.batch.is_urgent = True  # it must leave while the replicas still take its token
         self.note()
 
     def _is_accepted(self) -> bool:
@@ -180,7 +180,7 @@ class ReplicaSet:
         reachable = [peer for peer in self.copies if peer.counts_for_quorums]
         if len(writers := _writers(reachable)) < self.others_needed:
             # It can only write at DC_ONE, and needs no keys in doubt.
-            agreeing = [peer.name for peer in reachable if peer.accepts(self.number)]
+            agreeing = [peer.name for peer in reachable if peer.agrees_at_dc_one(self.number)]
         elif self.is_in_doubt or self.has_unconfirmed:
             return False
         else:
@@ -333,7 +333,7 @@ class ReplicaSet:
         self.note()
 
     def _choose_primary(self, own: OwnState) -> None:
-        """Choose the first replica that can write. If none can, one is still primary, and says why."""
+        """Choose the first replica that can write and does not lag; or else the least hindered one."""
         is_normal = own.state is NodeState.NORMAL
         able = [one for one in self.order if (is_normal if one is None else one.may_be_primary)]
         self.primary = min(able, key=lambda one: (own if one is None else one).rank, default=None)
@@ -378,8 +378,7 @@ class ReplicaSet:
 def _writers(replicas: list[Peer]) -> list[Peer]:
     """Return the replicas that may acknowledge quorum writes.
 
-    One that is still copying gets none, so they wait until the primary is ready. But a replica that stores
-    nothing keeps the primary ready: the writes would time out, and their uncommitted tails would hold up the
-    copy."""
+    One that is still starting usually counts, so that writes wait until it accepts the primary. It does not
+    if another cannot store: the writes would time out, and their tails would hold up its start."""
     storing = [peer for peer in replicas if peer.acknowledges]
     return storing if storing == replicas else [peer for peer in storing if not peer.state.is_warming]

@@ -61,7 +61,7 @@ class Term:
         agreeing = [
             peer for peer in replica_set.copies if peer.is_read_whole and replica_set.number in peer.agreed
         ]
-        self._agreements = [(peer, peer.link, peer.token) for peer in agreeing]
+        self._agreements = [(peer, peer.link, peer.view_number) for peer in agreeing]
 
     def _is_unopposed(self) -> bool:
         """Whether a majority's agreements are unchanged. Once the replica set is ready, they need leases."""
@@ -71,6 +71,6 @@ class Term:
         same = [
             peer.agrees(replica_set.number) if replica_set.is_ready else peer.synced
             for peer, link, token in self._agreements
-            if peer.link is link and peer.token == token
+            if peer.link is link and peer.view_number == token
         ]
         return replica_set.is_primary and sum(same) >= replica_set.others_needed
