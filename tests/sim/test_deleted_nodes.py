@@ -58,7 +58,7 @@ def test_a_node_that_has_left_forwards_requests_also_after_the_others_restart(st
     cluster = story.stage.cluster
 
     assert cluster.ask("a2", "SET key value") == "OK"
-    assert cluster.problems("b1") == {}
+    assert cluster.problems("b1") == {"nodes_left": "a2 has left, and can be stopped"}
 
 
 def test_a_new_name_for_one_of_two_replicas_copies_from_the_other() -> None:
@@ -75,7 +75,7 @@ def test_deleted_nodes_that_still_run_hand_their_keys_over(listed: str, storage:
 
     assert cluster.why_not_ready(deleted).endswith("can be stopped")
     assert set(cluster.ask_each(deleted, [f"SET key:{number} v" for number in range(20)])) == {"OK"}
-    assert not cluster.problems("a1")
+    assert cluster.problems("a1").keys() == {"nodes_left"}
     story.then(f"settle; expect-members a1 {listed}")
 
 

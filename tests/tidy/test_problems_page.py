@@ -15,6 +15,7 @@ PLACEHOLDERS = {
     "everybody": "NODE and OTHER",
     "them": "it",
     "are": "is",
+    "have": "has",
     "reason": "REASON.",
     "raw_reason": "REASON",
     "path": "PATH",
@@ -52,6 +53,7 @@ GUIDES = {
     "growing.md#seeds": "members_unknown seeds_unmet seeds_lack_others",
     "growing.md#if-a-move-is-stuck": "move_stuck",
     "tokens.md#change-a-ring-with-tokens": "tokens_pending",
+    "tokens.md#edit-the-node-list": "nodes_leaving nodes_left node_unknown",
     "tokens.md#if-a-node-waits-after-an-edit": "replicas_deleted",
 }
 """The sections that say more, each with its kinds."""

@@ -372,6 +372,12 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             "Compare their versions, files and secrets. If they are two clusters, one side may have the only"
             " copy of your keys: read docs/runbooks.md before you empty a node.",
         ),
+        "node_unknown": Advice(
+            NOTICE,
+            "{nodes} {are} running, but cannot accept {name} yet",
+            "{name} is new, and sees only a part of the cluster until the edit of [[nodes]] takes effect.",
+            "Ask a node that was there before for its status.",
+        ),
         "peers_behind": Advice(
             WARNING,
             "{nodes} {are} {span} behind {name}",
@@ -403,6 +409,18 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             "{reason} Their owners serve them until the new ones have copied them.",
             "To follow it (--cancel ends it):",
             ("rebalance", "--wait"),
+        ),
+        "nodes_leaving": Advice(
+            NOTICE,
+            "{nodes} {are} leaving, and must keep running",
+            "Requests can fail if a deleted node stops before it has handed its keys over.",
+            "Wait until `status` says that you can stop {them}.",
+        ),
+        "nodes_left": Advice(
+            NOTICE,
+            "{nodes} {have} left, and can be stopped",
+            "A node that has left owns no keys, and only forwards requests.",
+            "Move the clients to other nodes, and stop {them}.",
         ),
         "move_stuck": Advice(
             WARNING,
@@ -472,6 +490,7 @@ def _facts(name: str, trouble: Trouble) -> dict[str, str]:
         "everybody": words.names([name, *trouble.nodes]),
         "them": "it" if is_one else "them",
         "are": "is" if is_one else "are",
+        "have": "has" if is_one else "have",
         "reason": sentence(trouble.reason),
         "raw_reason": trouble.reason,
         "path": shlex.quote(trouble.reason),

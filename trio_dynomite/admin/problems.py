@@ -30,7 +30,9 @@ _SHARED = frozenset(
     {"rings_differ", "peers_behind", "slots_moving", "move_stuck", "nodes_refuse", "seeds_unmet"}
 )
 """Several nodes report the same problem: the worst is shown."""
-_OF_OTHERS = frozenset(
+_DEPARTURES = frozenset({"nodes_leaving", "nodes_left"})
+"""The reports of each of these kinds are joined into one."""
+_OF_OTHERS = _DEPARTURES | frozenset(
     {"reports_missing", "hints_lost", "tombstones_held", "peers_behind", "slots_moving", "move_stuck"}
 )
 """These are not about the node that reports them."""
@@ -224,9 +226,9 @@ def _way_out(
 
 
 def _refusing(document: Document, troubles: Mapping[str, Sequence[Trouble]]) -> set[str]:
-    """Nodes that count as down here, although they run. `nodes_refuse` reports them."""
+    """Nodes that count as down here, although they run. Their refusal is reported instead."""
     own = troubles.get(document["answered_by"], ())
-    return {name for one in own if one.kind == "nodes_refuse" for name in one.nodes}
+    return {name for one in own if one.kind in ("nodes_refuse", "node_unknown") for name in one.nodes}
 
 
 def _unreachable(
@@ -342,6 +344,7 @@ def _troubles(
     can_all = all([each["readable_ratio"] == each["writable_ratio"] == 1 for each in document["datacenters"]])
     up = {node["name"]: node for node in document["nodes"] if node["liveness"] == "up"}
     found = [(name, trouble) for name, reported in troubles.items() for trouble in reported]
+    found = [*[one for one in found if one[1].kind not in _DEPARTURES], *_departures(found, up)]
     shown: set[str] = set()
     for name, reported in sorted(found, key=lambda one: -one[1].figure):
         kind, trouble = reported.kind, reported
@@ -349,6 +352,8 @@ def _troubles(
             continue
         if kind == "requests_fail" and not can_all:
             continue  # keys_unavailable reports it, with its cause
+        if kind == "node_unknown" and name != document["answered_by"]:
+            continue  # it only explains that node's own view
         if kind == "link_down":  # node_down reports the others
             older = [
                 peer for peer in trouble.nodes if peer in up and _lasted(document, up[peer]) > _GRACE_S[kind]
@@ -362,6 +367,16 @@ def _troubles(
         severity, *texts = astuple(advice_for(name, trouble, follows_files=settings.follows_files))
         nodes = trouble.nodes if kind in _OF_OTHERS else [name, *trouble.nodes]
         yield _problem(kind, severity, nodes, trouble.since, *texts)
+
+
+def _departures(found: Sequence[tuple[str, Trouble]], up: Iterable[str]) -> Iterator[tuple[str, Trouble]]:
+    """Name each deleted node that runs once. It must keep running as long as any node says so."""
+    unnamed = set(up)
+    for kind in ("nodes_leaving", "nodes_left"):
+        reported = [one for _, one in found if one.kind == kind]
+        if names := sorted(unnamed & {name for one in reported for name in one.nodes}):
+            unnamed.difference_update(names)
+            yield names[0], Trouble(kind, min([one.since for one in reported]), names)
 
 
 def _lasted(document: Document, node: Mapping[str, Any]) -> float:

@@ -187,7 +187,7 @@ def test_node_that_joins_for_minutes_is_a_warning() -> None:
 def test_every_problem_kind_has_its_detail_and_advice_in_whole_sentences(kind: str) -> None:
     trouble = Trouble(kind, NOW - 90_000, ["b1"], "it broke", 2.0)
     (problem,) = find_problems(document(), {"a1": [trouble]}, SETTINGS)
-    assert "a1" in problem["text"]
+    assert ("b1" if kind in ("nodes_leaving", "nodes_left") else "a1") in problem["text"]
     assert problem["detail"].endswith(".")
     assert problem["advice"].endswith(":" if problem["command"] else ".")
 

@@ -34,6 +34,7 @@ UNPROVEN = 2
 _FOREIGN_S = 60.0
 """A refused node that has not called for this time has stopped."""
 _UNMET = "this node has yet to meet its own cluster"
+_AFTER_EDIT = "after an edit of [[nodes]], that ends by itself when it reaches a node of its list"
 
 
 @define(eq=False)
@@ -111,7 +112,9 @@ class Recognition:
             return ""
         if is_meant and members.discovery.admit_stranger():
             return ""
-        return f"{_UNMET}, and knows no {name!r}: give it cluster.seeds that run"
+        # It must not begin like `unknown_peer`: the caller would take this node for a former owner.
+        todo = "give it cluster.seeds that run" if members.table.has_seeds else _AFTER_EDIT
+        return f"{_UNMET}, and knows no {name!r}: {todo}"
 
     def why_foreign(self, claim: Claim, *, is_familiar: bool = True) -> str | None:
         """Why a node belongs to another cluster of the same name; None if it does not."""
@@ -153,6 +156,7 @@ class Recognition:
                 self.roster.log("peer.refuses", peer=peer.name, reason=reason)
             peer.refusal = reason
             if self.members.admission.is_unknown_to(peer):
+                self.members.admission.note_unknown_to(peer)
                 self.sources.note_possible_owner(peer.name)
                 self.keep()
         is_welcome = any(other.is_up for other in self.roster.peers.values())
@@ -180,8 +184,12 @@ class Recognition:
 
     def refusals(self) -> dict[str, str]:
         """The nodes that run, but refuse this node or are of another cluster, with the reasons."""
-        peers = self.roster.peers
-        found = {name: f"{name} says: {peer.refusal}" for name, peer in peers.items() if peer.refusal}
+        peers, admission = self.roster.peers, self.members.admission
+        found = {
+            name: f"{name} says: {peer.refusal}"
+            for name, peer in peers.items()
+            if peer.refusal and not (admission.is_unknown_to(peer) and admission.is_down(peer))
+        }
         if self._foreign is not None:
             name, reason, called_s = self._foreign
             if name not in peers and self.roster.turn.mono_s - called_s < _FOREIGN_S:

@@ -5,6 +5,7 @@
 3. No two members have the same name or id. Before the first map, no two in a rack have the same token.
 4. A member stays in the rack of its share.
 5. Only a member that is down is forgotten, and it returns only with a higher incarnation.
+6. A member that refuses this node as unknown runs, although no link to it opens.
 """
 
 from __future__ import annotations
@@ -12,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING
 
-from attrs import define, evolve
+from attrs import define, evolve, field
 
 from trio_dynomite.cluster.liveness.peer import Liveness, Peer
 from trio_dynomite.cluster.map.seeds import address_of
@@ -33,6 +34,9 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.map.stored import StoredMembers
     from trio_dynomite.cluster.map.table import MemberTable
 
+_RUNS_S = 15.0
+"""For so long, a refusal shows that a peer runs. It is called more often, and its machine may fall silent."""
+
 
 def unknown_peer(name: str) -> str:
     """How the refusal of a node that is no member begins. 0.3.0 uses the same words."""
@@ -49,6 +53,8 @@ class Admission:
     stored: StoredMembers
     exchanges: Exchanges
     sources: Sources
+    _refused_s: dict[str, float] = field(factory=dict)
+    """When each peer last refused this node as unknown."""
 
     def __attrs_post_init__(self) -> None:
         self.roster.broadcasts.listen(Forgetting, self._on_forgetting)
@@ -125,6 +131,20 @@ class Admission:
         """Whether a peer runs with `[[nodes]]` that lack this node."""
         return peer.refusal.startswith(unknown_peer(self.table.own.name))
 
+    def note_unknown_to(self, peer: Peer) -> None:
+        """Note that a peer has just refused this node as unknown."""
+        self._refused_s[peer.name] = self.roster.turn.mono_s
+
+    def unaware(self) -> list[str]:
+        """The peers that run, and only refuse this node because they do not know it yet."""
+        peers, since_s = self.roster.peers, self.roster.turn.mono_s - _RUNS_S
+        recent = [name for name, when_s in self._refused_s.items() if when_s > since_s and name in peers]
+        return sorted([name for name in recent if self.is_unknown_to(peers[name])])
+
+    def is_down(self, peer: Peer) -> bool:
+        """Whether a peer shows no sign of life, not even by rule 6."""
+        return peer.liveness is Liveness.DOWN and peer.name not in self.unaware()
+
     def is_displaced(self, peer: Peer) -> bool:
         """Whether another node has the peer's last known address now."""
         present = [self.roster.node, *[other.node for other in self.roster.awake if other.is_open]]
@@ -137,7 +157,7 @@ class Admission:
         peer = self.roster.peers.get(name)
         if peer is not None:
             peer.use()  # if it sleeps, a call shows sooner than gossip whether it runs
-        is_down = peer is None or peer.liveness is Liveness.DOWN
+        is_down = peer is None or self.is_down(peer)
         return None if is_down else f"{name} is not known to be down: stop it first"
 
     def forget(self, name: str, then: Callable[[str | None], None] = lambda refusal: None) -> None:

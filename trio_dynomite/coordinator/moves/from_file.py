@@ -7,7 +7,8 @@ own. The rules:
 2. A list is proposed when all its running nodes have it, among them two owners or most of the voters. So one
    wrong file changes nothing.
 3. A deleted node stays an owner until its slots are copied. Without a vote, it is dropped only if it is down,
-   and if others have all its writes or `storage.accept_loss` gives them up.
+   and if others have all its writes or `storage.accept_loss` gives them up. A new node that running nodes
+   still refuse cannot see their writes and votes, so it leaves that decision to the others.
 4. Nodes that have served different rings without a cluster map vote on one of them.
 """
 
@@ -19,7 +20,6 @@ from typing import TYPE_CHECKING
 from attrs import define, evolve, field
 from msgspec.structs import replace
 
-from trio_dynomite.cluster.liveness.peer import Liveness
 from trio_dynomite.cluster.map.discovery import UNANSWERED_SEEDS
 from trio_dynomite.cluster.map.members import Members
 from trio_dynomite.cluster.recovery.data_ring import DataRing
@@ -87,6 +87,12 @@ class FromFile:
         return not self.members.table.has_seeds and (share.is_leaving if share else known_map.has_left)
 
     @property
+    def leaving(self) -> list[str]:
+        """The deleted nodes that have yet to hand their keys over, even if no move has begun."""
+        table = self.members.table
+        return [table.own.name] if self.is_deleted and not table.known_map.has_left else self._deleted
+
+    @property
     def is_busy(self) -> bool:
         """Whether ticks have work to do."""
         return self.is_wanted or bool(self._deleted)
@@ -113,7 +119,8 @@ class FromFile:
                 base, follows_files=base.follows_files or not cluster_map
             )
             self.is_wanted = is_edited and not self.is_deleted
-            self._deleted = [share.name for share in base.shares if share.name not in members.table.listed]
+            unlisted = [share.name for share in base.shares if share.name not in members.table.listed]
+            self._deleted = [] if self.is_deleted else unlisted  # the list of a deleted node is outdated
         if not self.is_wanted:
             self.obstacle, self.with_other_list = "", []
         self.needed = [name for name in self.needed if name in self._deleted]
@@ -155,16 +162,19 @@ class FromFile:
         self._is_asking = False
         if not self.is_busy:
             return
-        down = [name for name in self._deleted if self.roster.peers[name].liveness is Liveness.DOWN]
-        self._note_needed(down)
+        admission = self.members.admission
+        down = [name for name in self._deleted if admission.is_down(self.roster.peers[name])]
+        droppable = [] if admission.unaware() else down
+        self._note_needed(droppable)
         voters = self.proposals.voting.voters(self.proposals.current())
         agreeing = sorted([name for name, one in answers.items() if one.node_list == self.node_list])
         why = self._why_not(answers, [name for name in voters if name not in down], agreeing)
         if why or self.with_other_list:
             self._report(why)
             return
-        is_stuck = not is_majority(answers, voters) and agreeing[0] == self.roster.node.name
-        if down and (self.roster.settings.accepts_loss if self.needed else is_stuck):
+        first = (self._owners(agreeing) or agreeing)[0]
+        is_stuck = not is_majority(answers, voters) and first == self.roster.node.name
+        if droppable and (self.roster.settings.accepts_loss if self.needed else is_stuck):
             if self.needed:
                 self.roster.log(
                     "data.given_up", reason=f"only {', '.join(self.needed)} may have had some writes"
@@ -192,15 +202,23 @@ class FromFile:
             return ""
         refusing = [name for name, peer in roster.peers.items() if members.admission.is_unknown_to(peer)]
         self.with_other_list = sorted((members.table.listed.keys() & {*answers, *refusing}) - {*agreeing})
-        lacking = [name for name in voters if name not in agreeing]
-        owners = [name for name in agreeing if roster.own.ring.nodes[name].tokens]
-        is_confirmed = len(owners) > 1 or 2 * len(lacking) < max(len(voters), 1)
-        if is_confirmed or self.with_other_list or not self.is_wanted:
+        if self._confirm(agreeing, voters) or self.with_other_list or not self.is_wanted:
             return ""
+        silent = self._owners(sorted((members.table.listed.keys() & roster.peers.keys()) - answers.keys()))
+        if self._confirm([*agreeing, *silent], voters):
+            return f"the edit of [[nodes]] waits for more owners of slots: start {', '.join(silent)}"
         return (
-            f"no second owner of slots has the [[nodes]] of {roster.node.name}: correct that file, start the"
-            " other nodes with it, or delete fewer nodes at a time"
+            f"no second owner of slots has the [[nodes]] of {roster.node.name}: correct that file, or add"
+            " new nodes first and delete fewer nodes at a time"
         )
+
+    def _confirm(self, names: list[str], voters: list[str]) -> bool:
+        """Whether it is enough for rule 2 that these nodes have the list."""
+        lacking = [name for name in voters if name not in names]
+        return len(self._owners(names)) > 1 or 2 * len(lacking) < max(len(voters), 1)
+
+    def _owners(self, names: list[str]) -> list[str]:
+        return [name for name in names if self.roster.own.ring.nodes[name].tokens]
 
     def _report(self, obstacle: str) -> None:
         if obstacle and obstacle != self.obstacle:

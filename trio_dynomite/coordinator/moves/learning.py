@@ -132,9 +132,12 @@ class Learning:
 
     def _begin(self) -> None:
         """Sync the highest slots that have a source. If more nodes join, the planner leaves it those."""
-        store = self.roster.store
-        if self.roster.own.state is not NodeState.NORMAL or store.health.refusal:
-            self._wait("cannot copy, because it does not serve or has no room")
+        if self.roster.store.health.refusal:
+            self._wait("cannot copy, because its storage is full or fails")
+            return
+        if self.roster.own.state is not NodeState.NORMAL:
+            # A start ends by itself, or reports what it waits for.
+            self._wait("cannot copy, because it does not serve" if self.roster.has_served else "")
             return
         self._left = self._left or set(self.slots)
         sources = {one: self._source(one) for one in self.table.replica_sets if one.is_learned}

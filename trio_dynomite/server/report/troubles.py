@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING
 import msgspec
 from attrs import define, field
 
-from trio_dynomite.cluster.liveness.peer import Liveness
 from trio_dynomite.config.security import CERTIFICATE_DAYS
 from trio_dynomite.coordinator.limits.full_memory import FULL_RATIO
 from trio_dynomite.membership.seeds import joined
@@ -213,9 +212,13 @@ def _of_copies(server: Server) -> Iterator[Trouble]:
 
 def _of_peers(coordinator: Coordinator) -> Iterator[Trouble]:
     peers = {peer.name: peer for peer in coordinator.roster.awake}
-    if down := [name for name, peer in peers.items() if peer.liveness is Liveness.DOWN]:
+    admission, recognition = coordinator.cluster.members.admission, coordinator.cluster.recognition
+    if down := [name for name, peer in peers.items() if admission.is_down(peer)]:
         yield Trouble("link_down", nodes=down)
-    if refusals := coordinator.cluster.recognition.refusals():
+    is_being_added = coordinator.moves.from_file.is_waiting and not recognition.is_refused
+    if unaware := admission.unaware() if is_being_added else []:
+        yield Trouble("node_unknown", nodes=unaware)
+    if refusals := {name: why for name, why in recognition.refusals().items() if name not in unaware}:
         yield Trouble("nodes_refuse", nodes=sorted(refusals), reason=refusals[min(refusals)])
     if lags := _lags(coordinator.roster):
         yield Trouble("peers_behind", nodes=sorted(lags), figure=max(lags.values()))
@@ -240,10 +243,16 @@ def _of_moves(coordinator: Coordinator) -> Iterator[Trouble]:
             sum([len(one.slots) for one in cluster_map.moves()]),
         )
         yield Trouble("slots_moving", reason=f"slots to move: {slots:,}; nodes that leave: {leaving}")
+    elif others := ", ".join(moves.from_file.with_other_list):
+        yield Trouble("slots_moving", reason=f"the move waits for {others} to read the same [[nodes]]")
     elif moves.from_file.is_wanted and not moves.from_file.obstacle:
         yield Trouble("slots_moving", reason="its file asks for a move of slots, which has yet to begin")
     if moves.obstacle and not moves.from_file.obstacle:
         yield Trouble("move_stuck", reason=moves.obstacle)
+    if leaving_nodes := moves.from_file.leaving:
+        yield Trouble("nodes_leaving", nodes=leaving_nodes)
+    elif moves.from_file.is_deleted:
+        yield Trouble("nodes_left", nodes=[coordinator.node.name])
 
 
 def _lags(roster: Roster) -> dict[str, float]:

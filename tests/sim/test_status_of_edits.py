@@ -1,0 +1,106 @@
+"""During an edit of `[[nodes]]`, `status` says what it waits for, and which nodes can be stopped."""
+
+import pytest
+
+from trio_dynomite.testing.sim_cluster import SimCluster
+
+
+def details(cluster, node):
+    return {problem["kind"]: problem["detail"] for problem in cluster.status(node)["problems"]}
+
+
+def replacing_c1_without_b1():
+    cluster = SimCluster.started("a1 b1 c1", storage="disk")
+    cluster.edit("a1 b1 c2")
+    cluster.start("c2")
+    cluster.wait(4)
+    cluster.stop("b1")
+    cluster.wait(3)
+    cluster.reload("a1")
+    cluster.wait(35)
+    return cluster
+
+
+def test_a_replacement_beside_a_stopped_node_only_asks_to_start_that():
+    cluster = replacing_c1_without_b1()
+
+    found = details(cluster, "a1")
+    assert found.keys() == {"node_down", "move_stuck", "tokens_pending", "nodes_leaving"}
+    assert found["move_stuck"].endswith(": start b1.")
+    assert cluster.why_not_ready("c2").endswith(": start b1")
+    assert cluster.problems("c2")["node_down"] == "b1 is down"
+    assert cluster.problems("c2")["node_unknown"].startswith("c1 is running")
+    assert not cluster.logged("data.unread")
+
+    cluster.start("b1")
+    cluster.wait(15)
+    assert cluster.problems("a1") == {"nodes_left": "c1 has left, and can be stopped"}
+
+
+def test_a_node_that_falls_silent_after_its_refusal_is_down():
+    cluster = replacing_c1_without_b1()
+    cluster.isolate("c1")
+    cluster.wait(20)
+    assert "c1 is down" in cluster.problems("c2")["node_down"]
+
+
+@pytest.mark.parametrize("accepts_loss", [False, True])
+@pytest.mark.parametrize("nodes", ["a1 b1", "a1 b1 c1"])
+def test_a_new_node_forces_out_no_node_that_refuses_it(nodes, accepts_loss):
+    cluster = SimCluster.started(nodes, storage="disk")
+    ring = cluster.info("a1")["ring"]
+    cluster.edit("a2 b1")
+    cluster.configure({"storage.accept_loss": accepts_loss}, on="a2")
+    cluster.reload("b1")
+    cluster.start("a2")
+    cluster.wait(30)
+
+    assert not cluster.logged("plan.adopted")
+    assert cluster.info("b1")["ring"] == ring
+    assert "add new nodes first" in details(cluster, "b1")["move_stuck"]
+
+
+def test_deleted_nodes_must_keep_running_until_they_have_left():
+    cluster = SimCluster.started("a1 a2 b1 b2 c1")
+    cluster.edit("a2 b2 c1")
+    for nodes in ("c1", "a2 b2"):
+        cluster.reload(nodes)
+        cluster.wait(1)
+        assert cluster.problems("c1")["nodes_leaving"] == "a1 and b1 are leaving, and must keep running"
+        assert "nodes_left" not in cluster.problems("c1")
+        assert cluster.status("c1")["status"] == "ok"
+
+    cluster.wait(15)
+    for node in ("a1", "c1"):
+        assert cluster.problems(node) == {"nodes_left": "a1 and b1 have left, and can be stopped"}
+
+    cluster.stop("a1 b1")
+    cluster.wait(5)
+    assert not cluster.problems("c1")
+
+
+def test_a_new_node_that_still_starts_is_no_stuck_move():
+    cluster = SimCluster.started("a1 b1 c1", storage="disk")
+    cluster.pause("c1")
+    cluster.wait(3)
+    cluster.edit("a1 a2 b1 c1")
+    cluster.reload()
+    cluster.wait(1)
+    cluster.configure({"timeouts.warm_up": 30.0, "timeouts.down_after": 30.0}, on="a2")
+    cluster.start("a2")
+    cluster.wait(12)
+
+    assert details(cluster, "a1").keys() == {"node_down", "node_warming", "slots_moving"}
+
+
+def test_a_new_node_that_refuses_a_deleted_one_does_not_ask_for_seeds():
+    cluster = SimCluster.started("a1 b1 c1", storage="disk")
+    cluster.edit("a1 b1 c2")
+    cluster.reload("a1 b1")
+    cluster.wait(3)
+    cluster.cut("c2", "a1 b1")
+    cluster.start("c2")
+    cluster.wait_until(lambda: cluster.logged("peer.refused", "c2"))
+
+    assert "ends by itself" in cluster.logged("peer.refused", "c2")[0]
+    assert "seeds" not in str(cluster.logged("peer.refused", "c2"))
