@@ -269,7 +269,7 @@ class Moves:
 
     def _is_down(self, name: str) -> bool:
         peer = self.roster.peers.get(name)
-        return peer is not None and peer.liveness is Liveness.DOWN
+        return peer is not None and self.members.admission.is_down(peer)
 
     def _idle(self, cluster_map: ClusterMap) -> list[str]:
         """Return the members without a share that have been down for a while."""
