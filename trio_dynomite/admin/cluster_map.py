@@ -31,7 +31,7 @@ _CONFLICT = 409
 
 async def show(site: Site, request: Request) -> Response:
     """The cluster map that this node uses."""
-    cluster_map = site.coordinator.cluster.members.table.known_map.cluster_map
+    cluster_map = site.coordinator.cluster.members.cluster_map
     return json_reply(summary(cluster_map or _base(site)))
 
 
@@ -39,10 +39,8 @@ async def change(site: Site, request: Request) -> Response:
     """Make the next epoch, or only show it."""
     asked, proposals = await given(request, _CHANGE), site.coordinator.moves.proposals
     refuse_if_starting(site.coordinator)
-    cluster_map, wanted = (
-        site.coordinator.cluster.members.table.known_map.cluster_map,
-        {field for field, value in asked.items() if value},
-    )
+    cluster_map = site.coordinator.cluster.members.cluster_map
+    wanted = {field for field, value in asked.items() if value}
     if (
         cluster_map is not None
         and cluster_map.follows_files

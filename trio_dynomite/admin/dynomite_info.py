@@ -73,10 +73,8 @@ _FAMILY_OF = {spec.name: family for family, specs in FAMILIES.items() for spec i
 def info(server: Server) -> dict[str, object]:
     """The whole document."""
     server.catch_up()
-    coordinator, calls = (
-        server.coordinator,
-        {name: tally.calls for name, tally in server.statistics.tallies.all().items()},
-    )
+    coordinator = server.coordinator
+    calls = {name: tally.calls for name, tally in server.statistics.tallies.all().items()}
     usec = sum([tally.usec for tally in server.statistics.tallies.all().values()])
     spans: Counter[int] = Counter()
     for tally in server.statistics.tallies.all().values():

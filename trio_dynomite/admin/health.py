@@ -30,7 +30,7 @@ def _why_no_tokens(coordinator: Coordinator) -> str:
         return f"it was deleted from [[nodes]], and {'can be stopped' if has_left else 'hands its keys over'}"
     if names := ", ".join(from_file.with_other_list):
         return f"other nodes must restart with this node in [[nodes]] ({names})"
-    cluster_map, node = coordinator.cluster.members.table.known_map.cluster_map, coordinator.node
+    cluster_map, node = coordinator.cluster.members.cluster_map, coordinator.node
     if cluster_map is not None and node.place in cluster_map.incomplete:
         return why_incomplete(node.place)
     doing = learning.obstacle or (

@@ -294,10 +294,8 @@ def _not_serving(document: Document, troubles: Mapping[str, Sequence[Trouble]]) 
             continue
         if state == "STANDBY":
             detail = "It serves no keys, so each of them has one replica less."
-            advice, command = (
-                "If it is not about to stop, let it serve again:",
-                ("drain", name, "--undo"),
-            )
+            advice = "If it is not about to stop, let it serve again:"
+            command = ("drain", name, "--undo")
             yield _problem(
                 "node_drained", WARNING, [name], since, f"{name} is drained", detail, advice, command
             )

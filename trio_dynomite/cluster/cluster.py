@@ -94,18 +94,10 @@ class Cluster:
         )
 
     def _make_bootstrap(self) -> None:
-        roster, members, sources, runs, losses, keep = (
-            self.roster,
-            self.members,
-            self.sources,
-            self.runs,
-            self.losses,
-            self.keep,
-        )
+        roster, members, sources = self.roster, self.members, self.sources
+        runs, losses, keep = self.runs, self.losses, self.keep
         who, data = (roster, self.identity, members), (self.data_ring, sources)
-        self.syncs = Syncs(
-            roster, sources, self.horizons, losses, lambda: members.table.known_map.cluster_map is not None
-        )
+        self.syncs = Syncs(roster, sources, self.horizons, losses, lambda: members.cluster_map is not None)
         self.stored = StoredState(*who, *data, runs, self.horizons, losses, self.partitions)
         self.cluster_id, self.recognition = ClusterId(*who, sources, keep), Recognition(*who, sources, keep)
         self.quorum_check = QuorumCheck(roster, members, self.detector, *data, runs, self.unsaved, keep)

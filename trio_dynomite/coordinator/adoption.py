@@ -86,7 +86,7 @@ class Adoption:
         if roster.has_served:
             return self.table
         members = self.cluster.members
-        if members.table.known_map.cluster_map is not None:
+        if members.cluster_map is not None:
             serving = members.table.known_map.nodes(members.table.known, PREVIOUS)
         elif not members.table.has_seeds:
             return None

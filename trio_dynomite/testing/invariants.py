@@ -33,7 +33,7 @@ class Invariants:
         own, cluster = self.coordinator.own, self.coordinator.cluster
         if not cluster.stored.is_read:
             return
-        cluster_map = cluster.members.table.known_map.cluster_map
+        cluster_map = cluster.members.cluster_map
         if own.data is not self._data or own.ring is not self._ring or cluster_map is not self._cluster_map:
             self._check_replica_state()
             if cluster_map is not None:

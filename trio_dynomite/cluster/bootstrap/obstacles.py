@@ -102,11 +102,8 @@ class Obstacles:
         """The unread nodes that may have had a range before this node was added: its replicas, and this rack.
 
         Without seeds, those that refuse it run with the former `[[nodes]]`, and may have any range."""
-        members, peers, here = (
-            self.members,
-            self.roster.peers.values(),
-            self.roster.node.place,
-        )
+        members, peers = self.members, self.roster.peers.values()
+        here = self.roster.node.place
         has_joined = members.table.has_seeds and any(peer.is_serving for peer in peers)
         return ", ".join(
             peer.name

@@ -85,7 +85,7 @@ class QuorumCheck:
 
     def _previous_groups(self) -> set[tuple[str, ...]]:
         """Like `Roster.local_groups`, before a switch whose new owners have yet to take over."""
-        table, cluster_map = self.members.table, self.members.table.known_map.cluster_map
+        table, cluster_map = self.members.table, self.members.cluster_map
         if cluster_map is None or all([share.previous == share.tokens for share in cluster_map.shares]):
             return set()
         previous = Ring.of(table.known_map.nodes(table.known, PREVIOUS), self.roster.own.ring.partitioner)

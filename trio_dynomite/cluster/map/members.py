@@ -16,6 +16,7 @@ from trio_dynomite.cluster.recovery.horizon import Horizons
 from trio_dynomite.cluster.recovery.runs import Runs
 from trio_dynomite.cluster.recovery.sources import Sources
 from trio_dynomite.membership.member import Member
+from trio_dynomite.topology.cluster_map import ClusterMap
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.liveness.peer import Peer
@@ -46,6 +47,11 @@ class Members:
         """Called with a new peer, to connect to it."""
         self.on_left: Callable[[Peer], None] = lambda peer: None
         """Called with a peer that has left the cluster."""
+
+    @property
+    def cluster_map(self) -> ClusterMap | None:
+        """The newest one that this node knows; None before the first change of the ring."""
+        return self.table.known_map.cluster_map
 
     def tick(self) -> None:
         """Let the parts do what is due."""

@@ -339,12 +339,8 @@ class Comparison:
 
     def _send_records(self, part: SlotDifference) -> None:
         """Send the peer the records that it lacks, as hints. Second-hand ones are outdated instead."""
-        roster, store, parts, slot = (
-            self.repairing.roster,
-            self.repairing.roster.store,
-            self._parts,
-            part.slot,
-        )
+        roster, store = self.repairing.roster, self.repairing.roster.store
+        parts, slot = self._parts, part.slot
         wanted, outdated = set(part.wanted), set[bytes]()
         may_be_copies = is_divided(roster.own.ring, slot) and self.peer.has_all_data
         for key, record in store.walk(slot) if parts is None else store.found(slot, parts.keys(self._part)):

@@ -238,10 +238,8 @@ def _live_names(
 
 def slots_to_list(surveyor: Surveyor, survey: ListKeys | RandomKey) -> list[int]:
     """Return the slots of a stretch that have records, in the order in which they are read."""
-    slots, rng = (
-        surveyor.store.filled(_slots(surveyor, survey.first, survey.last)),
-        surveyor.router.keyspace.rng,
-    )
+    slots = surveyor.store.filled(_slots(surveyor, survey.first, survey.last))
+    rng = surveyor.router.keyspace.rng
     return slots if isinstance(survey, ListKeys) else sorted(slots, key=lambda slot: rng.random())
 
 

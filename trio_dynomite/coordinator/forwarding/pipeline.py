@@ -100,10 +100,7 @@ class Away:
         assert peer is not None
         size = sum([len(argument) for args in self.requests for argument in args])
         group = Group(forwarder.groups, self.replica_set, peer, self._replied, self._failed, size, 1)
-        options, place = (
-            options_of(client),
-            forwarder.enter(self.lane, peer),
-        )
+        options, place = options_of(client), forwarder.enter(self.lane, peer)
         self.deadline_s = forwarder.groups.send_many(
             group, options, self.requests, client.lanes.until_ms, place
         )

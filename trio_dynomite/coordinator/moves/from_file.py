@@ -66,10 +66,7 @@ class FromFile:
         roster, members = self.roster, self.members
         if not members.table.has_seeds:
             return True
-        if (
-            members.table.known_map.cluster_map is not None
-            and not members.table.known_map.cluster_map.follows_files
-        ):
+        if members.cluster_map is not None and not members.cluster_map.follows_files:
             return False
         rack = [one for one in roster.own.ring.nodes.values() if one.place == roster.node.place]
         return roster.settings.has_tokens or roster.settings.rack_size == len(rack) == 1
@@ -105,7 +102,7 @@ class FromFile:
 
     def follow(self) -> None:
         """Compare the file with a new cluster map or ring."""
-        members, cluster_map = self.members, self.members.table.known_map.cluster_map
+        members, cluster_map = self.members, self.members.cluster_map
         if members.table.has_seeds:
             share = cluster_map and cluster_map.share(members.table.own.name)
             has = members.table.own.tokens if cluster_map is None else share.target if share else ()
@@ -152,7 +149,7 @@ class FromFile:
         roster = self.roster
         if (
             self.members.table.has_seeds
-            or self.members.table.known_map.cluster_map is not None
+            or self.members.cluster_map is not None
             or self.data_ring.ring is None
         ):
             return False

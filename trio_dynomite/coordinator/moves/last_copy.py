@@ -70,10 +70,8 @@ class LastCopy:
 
     def _running_with_data(self) -> set[str]:
         """Of a node that lacks some of its data, the replica sets know which only while they change."""
-        peers, is_changing = (
-            [peer for peer in self.roster.peers.values() if peer.is_up],
-            self.table.is_changing,
-        )
+        peers = [peer for peer in self.roster.peers.values() if peer.is_up]
+        is_changing = self.table.is_changing
         names = {peer.name for peer in peers if peer.has_all_data or (is_changing and peer.is_serving)}
         return names | {self.roster.node.name} if self.roster.own.has_all_data else names
 

@@ -66,10 +66,8 @@ class LostNodes:
 
     def _decide(self, name: str, done: Done, accepts_loss: bool, answers: dict[str, Progress]) -> None:
         roster, admission, base = self.roster, self.members.admission, self.proposals.current()
-        needed, voters = (
-            self.last_copy.why_needed(name),
-            self.proposals.voting.voters(base),
-        )
+        needed = self.last_copy.why_needed(name)
+        voters = self.proposals.voting.voters(base)
         if refusal := admission.why_keep(name):
             done(refusal)
         elif needed and not accepts_loss:

@@ -141,7 +141,7 @@ class Moves:
 
     def progress(self) -> Progress:
         """Return how far this node is."""
-        roster, own, cluster_map = self.roster, self.roster.own, self.members.table.known_map.cluster_map
+        roster, own, cluster_map = self.roster, self.roster.own, self.members.cluster_map
         share = None if cluster_map is None else cluster_map.share(roster.node.name)
         is_leaving = share is not None and share.is_leaving and not share.tokens
         has_all_data = own.state is NodeState.NORMAL and own.has_all_data and not own.data.no_quorum
@@ -229,7 +229,7 @@ class Moves:
         self._is_asking = False
         roster, members = self.roster, self.members
         if (
-            members.table.known_map.cluster_map is not cluster_map
+            members.cluster_map is not cluster_map
             or members.table.known_map.absent(members.table.known)
             or self.voting.is_busy
         ):

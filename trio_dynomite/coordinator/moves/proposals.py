@@ -85,8 +85,8 @@ class Proposals:
     def current(self) -> ClusterMap:
         """Return the cluster map, or else epoch 0, which describes the ring."""
         roster, partitioner = self.roster, self.roster.own.ring.partitioner
-        if self.members.table.known_map.cluster_map is not None:
-            return self.members.table.known_map.cluster_map
+        if self.members.cluster_map is not None:
+            return self.members.cluster_map
         cluster_map = ClusterMap.of(
             roster.own.ring.nodes.values(), roster.turn.now_ms, spreads=roster.settings.spreads
         )
@@ -136,7 +136,7 @@ class Proposals:
 
     @property
     def _is_planned(self) -> bool:
-        cluster_map = self.members.table.known_map.cluster_map
+        cluster_map = self.members.cluster_map
         return cluster_map is not None and not cluster_map.follows_files
 
     def ask(self, names: Iterable[str], then: Callable[[dict[str, Progress]], None]) -> None:

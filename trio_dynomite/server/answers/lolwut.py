@@ -128,10 +128,8 @@ def lolwut(session: Session, args: list[bytes]) -> bytes:
     rng = Random()
     if version == 5:
         columns, across, down = _sizes(sizes, (66, 8, 12), (1000, 200, 200))
-        picture, title = (
-            schotter(columns, across, down, rng),
-            "Order turns to gravel, after Georg Nees.",
-        )
+        picture = schotter(columns, across, down, rng)
+        title = "Order turns to gravel, after Georg Nees."
     elif version == 6:
         columns, rows = _sizes(sizes, (80, 20), (1000, 1000))
         picture = skyline(columns, rows, rng)

@@ -232,16 +232,14 @@ def _of_peers(coordinator: Coordinator) -> Iterator[Trouble]:
 
 
 def _of_moves(coordinator: Coordinator) -> Iterator[Trouble]:
-    moves, cluster_map = coordinator.moves, coordinator.cluster.members.table.known_map.cluster_map
+    moves, cluster_map = coordinator.moves, coordinator.cluster.members.cluster_map
     if moves.refusal:
         yield Trouble("share_refused", reason=moves.refusal)
     if reason := moves.from_file.obstacle:
         yield Trouble("tokens_pending" if moves.from_file.is_waiting else "move_stuck", reason=reason)
     if moves.is_steering and cluster_map is not None:
-        leaving, slots = (
-            sum([one.is_leaving for one in cluster_map.shares]),
-            sum([len(one.slots) for one in cluster_map.moves()]),
-        )
+        leaving = sum([one.is_leaving for one in cluster_map.shares])
+        slots = sum([len(one.slots) for one in cluster_map.moves()])
         yield Trouble("slots_moving", reason=f"slots to move: {slots:,}; nodes that leave: {leaving}")
     elif others := ", ".join(moves.from_file.with_other_list):
         yield Trouble("slots_moving", reason=f"the move waits for {others} to read the same [[nodes]]")
