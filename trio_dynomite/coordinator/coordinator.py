@@ -131,6 +131,7 @@ class Coordinator:
             self.cluster.timekeeper.clock_leapt()
         elif lapse_s > LAPSE_S:
             self.cluster.leases.check()
+            self.cluster.lag.note_lapse(lapse_s)
         self.cluster.timekeeper.advance_clock()
 
     def keep_time(self) -> None:

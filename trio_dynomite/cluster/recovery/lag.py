@@ -10,11 +10,11 @@ others have gone on without it, or have stopped.
 
 from __future__ import annotations
 
+from math import inf
 from typing import TYPE_CHECKING
 
 from attrs import define
 
-from trio_dynomite.cluster.liveness.peer import Liveness
 from trio_dynomite.model import NodeState
 
 if TYPE_CHECKING:
@@ -28,6 +28,13 @@ class Lag:
     """Decides whether one node lags."""
 
     roster: Roster
+    _woke_s: float = -inf
+    """When this node last went on after a pause."""
+
+    def note_lapse(self, lapse_s: float) -> None:
+        """Note a time without turns. Even an idle node has four in `down_after_s`."""
+        if lapse_s > self.roster.settings.down_after_s / 2:
+            self._woke_s = self.roster.turn.mono_s
 
     def heard(self, peer: Peer, report: Report) -> None:
         """Begin to lag if this peer has served while this node was away. Called before a lease is renewed."""
@@ -51,8 +58,8 @@ class Lag:
     def _was_away(self, peer: Peer) -> bool:
         """Whether most replicas of a range that this node shares with `peer` have been silent.
 
-        Half are enough if this node has not noticed the silence: then it was paused itself."""
-        roster, was_paused = self.roster, peer.liveness is Liveness.UP
+        Half are enough if this node was paused meanwhile."""
+        roster, was_paused = self.roster, self._woke_s > peer.leased_s
         for names in roster.local_groups():
             if roster.node.name in names and peer.name in names:
                 silent = sum([self._is_silent(roster.peers[name]) for name in names if name in roster.peers])
