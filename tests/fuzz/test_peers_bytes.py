@@ -95,10 +95,10 @@ def test_nonsense_from_a_peer_ends_its_connection_at_most(opener: bool) -> None:
 
 def test_nonsense_from_a_stranger_ends_its_connection_at_most() -> None:
     pair, there, back = acquainted()
-    coordinator, known = pair.coordinators[B], there.incoming
-    members = [encode_member(coordinator.cluster.members.own)]
+    coordinator, known = pair.coordinators[B], there.incoming.acceptor
+    members = [encode_member(coordinator.cluster.members.table.own)]
     question = encode(
-        Kind.MEMBERS, PROTOCOL, "demo", "slots/{}", members, coordinator.cluster.identity.claim()
+        Kind.MEMBERS, PROTOCOL, "demo", "slots/{}", members, coordinator.cluster.handshake.claim()
     )
     frames = [bodies(there.near.said)[0], bodies(back.near.said)[0], question[HEAD:]]
 

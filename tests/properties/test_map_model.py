@@ -170,7 +170,7 @@ class State(NamedTuple):
         """As `ReplicaSet._look_back`, as early as possible."""
         state = self
         for node in [one for one in self.nodes if one.joint_quorums]:
-            synced = [one.name for one in self.nodes if one.ring_digest == node.ring and one.data.is_complete]
+            synced = [one.name for one in self.nodes if one.ring == node.ring and one.data.is_complete]
             if not any(map(node.is_new, node.ring.difference(synced))) and node.has_left:
                 state = state.with_node(node, joint_quorums=frozenset(), has_read_previous_owners=False)
         return state
@@ -241,9 +241,7 @@ class Model:
         """The smallest majorities with which a replica may read or write."""
         if node.name not in node.ring or not (node.has_left or self.without == LEAVE):
             return []
-        able = [
-            one for one in state.up() if one.counts and one.ring_digest == node.ring and one.name in node.ring
-        ]
+        able = [one for one in state.up() if one.counts and one.ring == node.ring and one.name in node.ring]
         return [group for group in combinations(able, len(node.ring) // 2 + 1) if node in group]
 
     def writes(self, state: State) -> Events:
@@ -266,7 +264,7 @@ class Model:
                     continue
                 for how, old in ("wiped", Node(node.name, ReplicaState())), ("restored", at_first(node.name)):
                     # It starts with the ring of any node, and knows no former one.
-                    for ring in dict.fromkeys([one.ring_digest for one in state.up()]):
+                    for ring in dict.fromkeys([one.ring for one in state.up()]):
                         data = old.data.lacking(() if old.holds else ALL_SLOTS).lost_writes()
                         yield (
                             f"{node.name} is {how}",
@@ -290,7 +288,7 @@ class Model:
         if state.dead and is_safe and (changed := forgetting(cluster_map, names(up))) != cluster_map:
             yield "a1 is forgotten", state.with_map(changed)
         reports = []
-        for node in [one for one in up if one.ring_digest == ring]:
+        for node in [one for one in up if one.ring == ring]:
             is_full = node.counts and node.data.is_complete and node.has_left
             has_copied = (
                 node.name not in learners(cluster_map)
@@ -325,12 +323,7 @@ class Model:
             event, after = f"{node.name} copies {peer.name}", node._replace(writes=node.writes | peer.writes)
             if not is_learner:
                 yield event, state.with_node(after, data=node.data.copied(ALL_SLOTS))
-            elif (
-                peer.counts
-                and peer.data.is_complete
-                and peer.ring_digest == node.ring
-                and peer.name in node.ring
-            ):
+            elif peer.counts and peer.data.is_complete and peer.ring == node.ring and peer.name in node.ring:
                 yield event, state.with_node(after, data=node.data.learning({0}), has_copied=True)
 
     def sync(self, state: State, node: Node) -> Events:
@@ -345,7 +338,7 @@ class Model:
         holders = (node.ring if self.without == PREVIOUS_OWNERS else holders) if is_replica else NOBODY
         read = [one for one in state.up() if one.name in holders]
         is_missing = is_replica and node.data.of(ALL_SLOTS) is RangeState.MISSING
-        if any(one.ring_digest != node.ring for one in read) or (is_missing and self.without != SOURCE):
+        if any(one.ring != node.ring for one in read) or (is_missing and self.without != SOURCE):
             return
         data, members = node.data.completed(), names(state.nodes)
         if data.is_recovering:
@@ -355,9 +348,7 @@ class Model:
             data = data if waits else data.recovered(were_most_recovering=False)
             data = data.judged("it may have lost writes" if waits else None, will_count_soon=False)
         after = node._replace(data=data, writes=writes_of([node, *read]), holds=node.holds or is_replica)
-        moved = [
-            one.name for one in state.up() if one.ring_digest == node.ring and (one.counts or one is node)
-        ]
+        moved = [one.name for one in state.up() if one.ring == node.ring and (one.counts or one is node)]
         has_read = bool(node.joint_quorums) and all(
             is_majority(moved, one & members) for one in node.joint_quorums
         )
@@ -367,9 +358,7 @@ class Model:
         if node.name in node.ring or node.data.learned or not (node.serves and node.data.is_complete):
             return
         replicas = [one for one in state.reached_by(node) if one.name in node.ring]
-        ready = [
-            one for one in replicas if one.serves and one.ring_digest == node.ring and one.data.is_complete
-        ]
+        ready = [one for one in replicas if one.serves and one.ring == node.ring and one.data.is_complete]
         event, after = f"{node.name} hands over", state.with_node(node, writes=frozenset(), holds=False)
         if self.without == HAND_OVER:
             yield event, after
