@@ -143,3 +143,26 @@ def test_a_change_under_load_stalls_no_client_and_loses_no_increment(change, nod
 @pytest.mark.parametrize(("nodes", "seed"), [(THREE, 3), (FIVE, 5)])
 def test_reads_of_keys_in_transactions_follow_a_new_ring(nodes, seed):
     run_under_load(add_rack, nodes, seed, has_transactions=True)
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_the_last_rack_writes_only_after_the_one_that_leaves(seed):
+    cluster = SimCluster.started("a1 b1", seeds="a1 b1", seed=seed)
+    cluster.delay("a1 b1", "a1 b1", 0.02)
+    key, rng, replies = cluster.key_of("b1"), random.Random(seed), []
+
+    def send(client, last=()):
+        replies.extend(last)
+        count = partial(client.send, f"INCR {key}", then=partial(send, client))
+        if cluster.now_s < end_s:
+            cluster.after(rng.uniform(0, 0.05), count)
+
+    end_s = cluster.now_s + 1.5
+    for node in ["a1", "b1"] * 8:
+        send(cluster.connect(node))
+    cluster.wait(0.3)
+    assert "error" not in cluster.admin("a1", "/api/plan", remove="b1", whole_racks=True)
+    cluster.wait(2)
+
+    assert cluster.replicas("a1", key) == ["a1"]
+    assert set(replies) == set(range(1, len(replies) + 1))

@@ -120,7 +120,7 @@ class Failover:
         self.own.view_number += is_new_view
         previous_primaries, self.own.primaries = self.own.primaries, primaries
         for replica_set, primary in zip(self.table.replica_sets, primaries, strict=True):
-            replica_set.succession.note_primary(primary, self.own.view_number)
+            replica_set.succession.note_primary(primary, self.own.view_number, is_ready=replica_set.is_ready)
         self.uncommitted.primaries_changed()
         if is_new_view:
             pairs = enumerate(zip(previous_primaries, primaries, strict=False))

@@ -60,12 +60,14 @@ class JointQuorum:
         return self.placement.in_datacenter(self.local)
 
     def awaited(self, found: Collection[str]) -> list[Peer]:
-        """Return the other replicas of which some must still be found, so that the rest are no majority.
+        """Return the other replicas of which some must still be found for a majority.
 
-        If too many have stopped and kept no data, all others are enough."""
-        if len({*self.names} - {self.me, *found}) < quorum(len(self.names)):  # as with one of two
-            return []
-        return self._lacking(found, [peer for peer in self.others if not peer.is_wiped_out])
+        Nobody waits for those that have stopped and kept no data. Nor for those that are down, once the rest
+        are no majority, as one of two is."""
+        expected = [peer for peer in self.others if not peer.is_wiped_out]
+        if len({*self.names} - {self.me, *found}) < quorum(len(self.names)):
+            expected = [peer for peer in expected if peer.liveness is not Liveness.DOWN]
+        return self._lacking(found, expected)
 
     def _lacking(self, found: Iterable[str], expected: list[Peer]) -> list[Peer]:
         members = [name for name in self.names if name == self.me or name in self.peers]

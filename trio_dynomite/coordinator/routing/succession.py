@@ -28,11 +28,11 @@ class Succession:
     _has_acted: bool = False
     """Whether this node has been ready since the primary has changed."""
 
-    def note_primary(self, name: str, view_number: int) -> None:
-        """Note that `name` is the primary in this view."""
+    def note_primary(self, name: str, view_number: int, *, is_ready: bool) -> None:
+        """Note that `name` is the primary in this view. This node `is_ready` at once if it reaches nobody."""
         if self.primary != name:
             self.primary, self._previous_since, self.since = name, self.since, view_number
-            self._has_acted = False
+            self._has_acted = is_ready
 
     def begin_term(self) -> None:
         """Note that this node has become ready."""
