@@ -68,6 +68,11 @@ def knows_no_peers(document: Document) -> bool:
     return any([node["name"] == document["answered_by"] and node["state"] == "INIT" for node in nodes])
 
 
+def is_from_unaccepted(document: Document) -> bool:
+    """Whether it is from a new node that others still refuse, and that therefore counts them as down."""
+    return any([problem.get("kind") == "node_unknown" for problem in document.get("problems", ())])
+
+
 def sentence(document: Document, age: float | None = None) -> str:
     """Whether every key can be read and written; given the age of an old document, whether it could."""
     can, cannot = ("can", "cannot") if age is None else ("could", "could not")

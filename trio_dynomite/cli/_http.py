@@ -10,7 +10,7 @@ from queue import Empty, SimpleQueue
 from typing import Any
 
 from trio_dynomite.admin import words
-from trio_dynomite.cli._document import Document, address, knows_no_peers
+from trio_dynomite.cli._document import Document, address, is_from_unaccepted, knows_no_peers
 from trio_dynomite.cli._nodes import AdminPort, Targets, targets
 from trio_dynomite.cli._program import suggested
 from trio_dynomite.cli._running import FAILED, MISUSE, NO_ANSWER, RefusedError
@@ -54,7 +54,8 @@ def cluster(options: Namespace) -> tuple[AdminPort, Document]:
 def ask(asked: Targets, path: str) -> tuple[AdminPort, Any]:
     """GET `path` from the first node that answers. Returns node and reply; raises RefusedError.
 
-    The document of a node that waits for its storage counts only if no other node answers."""
+    A node that waits for its storage, or that the cluster has not accepted yet, sees an outage where there is
+    none. So its document counts only if no other node answers."""
     answers: SimpleQueue[tuple[AdminPort, Any, str]] = SimpleQueue()
 
     def one(place: AdminPort) -> None:
@@ -65,7 +66,7 @@ def ask(asked: Targets, path: str) -> tuple[AdminPort, Any]:
 
     failures: dict[AdminPort, str] = {}
     conflicts: list[str] = []
-    last_resort: tuple[AdminPort, Any] | None = None
+    last_resorts: list[tuple[AdminPort, Any]] = []
     waiting = list(asked.places)
     while len(failures) < len(asked.places):
         is_last = len(waiting) <= 1
@@ -80,8 +81,9 @@ def ask(asked: Targets, path: str) -> tuple[AdminPort, Any]:
             continue
         if not why and path == "/api/cluster":
             _suggest_commands(answer, asked.options)
-            if knows_no_peers(answer):
-                last_resort, failures[place] = (place, answer), "starting"
+            if knows_no_peers(answer) or is_from_unaccepted(answer):
+                last_resorts.append((place, answer))
+                failures[place] = "starting"
                 continue
         if not why:
             return place, answer
@@ -90,8 +92,8 @@ def ask(asked: Targets, path: str) -> tuple[AdminPort, Any]:
         failures[place] = why
         if isinstance(answer, ConflictError):
             conflicts.append(f"{place}: {why}")
-    if last_resort is not None:
-        return last_resort
+    if last_resorts:
+        return min(last_resorts, key=lambda one: knows_no_peers(one[1]))
     if conflicts:
         raise ConflictError(conflicts[0])
     if any(_UNTRUSTED in why for why in failures.values()):

@@ -23,6 +23,24 @@ def test_cli_prefers_the_status_of_a_node_that_does_not_wait_for_its_storage(
     assert _http.ask(Mock(places=list(states)), "/api/cluster")[1]["answered_by"] == chosen
 
 
+@pytest.mark.parametrize(
+    ("asked", "chosen"),
+    [("new old", "old"), ("new", "new"), ("new opening", "new"), ("opening new", "new")],
+)
+def test_cli_prefers_the_status_of_a_node_that_the_cluster_has_accepted(
+    monkeypatch: pytest.MonkeyPatch, asked: str, chosen: str
+) -> None:
+    def document(name: str, path: str) -> dict[str, object]:
+        return {
+            "answered_by": name,
+            "nodes": [{"name": name, "state": "INIT" if name == "opening" else "NORMAL"}],
+            "problems": [{"kind": "node_unknown" if name == "new" else "node_down"}],
+        }
+
+    monkeypatch.setattr(_http, "_fetch", document)
+    assert _http.ask(Mock(places=asked.split()), "/api/cluster")[1]["answered_by"] == chosen
+
+
 def advised(monkeypatch: pytest.MonkeyPatch, problem: dict[str, object], **options: object) -> str:
     monkeypatch.setenv("DYNOMITE_RUN_AS", "../run")
     monkeypatch.setattr(_http, "_fetch", lambda *_: {"problems": [problem]})
