@@ -78,12 +78,12 @@ async def shared(
     *,
     age_max_s: float | None = None,
 ) -> Response:
-    """Return a cached reply, or make a new one if it is too old."""
+    """Return a cached reply, or make a new one if it is too old or the ring has changed."""
     new = partial(Shared, make) if age_max_s is None else partial(Shared, make, age_max_s)
     path = request.scope["path"]  # not request.url, which older Starlettes let the Host header change
     answer = site.shared.get(path) or site.shared.setdefault(path, new())
     zipped = "gzip" in request.headers.get("Accept-Encoding", "")
-    body, is_zipped = await answer.get(zipped=zipped)
+    body, is_zipped = await answer.get(site.coordinator.table.ring.generation, zipped=zipped)
     headers = {"Vary": "Accept-Encoding"} | ({"Content-Encoding": "gzip"} if is_zipped else {})
     return Response(body, headers=headers, media_type=media_type)
 

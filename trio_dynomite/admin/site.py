@@ -28,22 +28,23 @@ log = get_logger()
 
 @define(eq=False)
 class Shared:
-    """A cached reply, so that many requests cost no more than one."""
+    """A cached reply, so that many requests cost no more than one. It does not outlive its ring."""
 
     make: Callable[[], Awaitable[bytes]]
     age_max_s: float = SHARED_S
     _plain: bytes = b""
     _zipped: bytes = b""
-    _made_s: float | None = None
+    _made_s: float = 0.0
+    _generation: int | None = None
     _lock: trio.Lock = field(factory=trio.Lock)
 
-    async def get(self, *, zipped: bool) -> tuple[bytes, bool]:
-        """The answer, and whether it is compressed."""
+    async def get(self, generation: int, *, zipped: bool) -> tuple[bytes, bool]:
+        """The answer for this generation of the ring, and whether it is compressed."""
         async with self._lock:
-            if self._made_s is None or trio.current_time() - self._made_s > self.age_max_s:
+            if generation != self._generation or trio.current_time() - self._made_s > self.age_max_s:
                 made_s = trio.current_time()
                 self._plain, self._zipped = await self.make(), b""
-                self._made_s = made_s
+                self._made_s, self._generation = made_s, generation
             if not zipped or len(self._plain) < _LONG:
                 return self._plain, False
             if not self._zipped:
