@@ -116,7 +116,7 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             WARNING,
             "{name} has refused its changed configuration",
             "{reason}",
-            f"{_LOG} Correct the file, and send SIGHUP again.",
+            f"{_LOG} Restart it if the edit needs that. Otherwise correct the file, and send SIGHUP again.",
         ),
         "parameters_ignored": Advice(
             NOTICE,
