@@ -21,7 +21,7 @@ class Replica(NamedTuple):
     """Its view number, and what the transaction coordinator knows of it."""
 
     view: int = 1
-    token: int = 1
+    view_number: int = 1
     link: int = 0
     synced: bool = True
     has_lease: bool = True
@@ -93,8 +93,8 @@ class Search:
         yield from self.looked(state)
         for at, one in enumerate(state.replicas):
             lapsed = one._replace(has_lease=False)
-            renewed = one._replace(has_lease=True, synced=one.synced and one.token == one.view)
-            for new in (lapsed, renewed, one._replace(token=one.view, synced=True)):
+            renewed = one._replace(has_lease=True, synced=one.synced and one.view_number == one.view)
+            for new in (lapsed, renewed, one._replace(view_number=one.view, synced=True)):
                 yield state._replace(replicas=(*state.replicas[:at], new, *state.replicas[at + 1 :]))
         if not state.has_changed:
             yield from self.changed(state._replace(has_changed=True))
