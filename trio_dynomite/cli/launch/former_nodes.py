@@ -17,7 +17,7 @@ from trio_dynomite.topology.listed import NONE_STAYS
 
 def check_former_nodes(settings: Settings, file: str) -> None:
     """Raise ConfigError if there is data of this cluster, and none of it has to do with a listed node."""
-    if settings.cluster.seeds is not None or settings.storage.accept_loss:
+    if settings.cluster.seeds is not None or settings.storage.accept_loss or not settings.durable_nodes:
         return
     root, listed = Path(settings.storage.path), {node.name for node in settings.nodes}
     folders = [path.parent for path in root.glob(f"*/{MEMBERS}")]
