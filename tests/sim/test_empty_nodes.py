@@ -2,7 +2,6 @@
 
 import pytest
 
-from trio_dynomite.testing.sim_cluster import SimCluster
 from trio_dynomite.testing.stories.checker import Outcome, check
 
 SILENT = "their replicas do not answer"
@@ -204,18 +203,3 @@ def test_a_node_with_a_damaged_snapshot_waits_for_stopped_replicas(way: str, key
         """,
         storage="snapshots",
     )
-
-
-def test_a_new_node_names_the_seeds_for_which_the_owners_wait() -> None:
-    """A cold start of three racks of two. The owners wait for the seeds b0 and c0, and a0 for the owners."""
-    tokens = {f"nodes.{rack}{at}.tokens": (token,) for rack in "abc" for at, token in enumerate((63, 31))}
-    cluster = SimCluster("a0 a1 b0 b1 c0 c1", storage="disk", seeds="a0 b0 c0", settings=tokens)
-    for names in ("a1 b1", "a0"):
-        cluster.start(names)
-        cluster.wait(8)
-    assert "needs the other nodes of cluster.seeds" in cluster.why_not_ready("a0")
-
-    cluster.start()
-    cluster.wait_settled()
-
-    assert {name for slot in range(20) for name in cluster.replicas("a0", str(slot))} == set(cluster.nodes)

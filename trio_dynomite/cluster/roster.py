@@ -1,6 +1,6 @@
-"""The roster: a node, its peers, and its connections to them. It decides nothing.
+"""The roster: a node, its peers, and its connections to them.
 
-All parts of `cluster/` and `coordinator/` may use it, and it knows none of those that decide.
+All parts of `cluster/` and `coordinator/` may use it, and it imports none of those that do.
 """
 
 from __future__ import annotations

@@ -56,9 +56,8 @@ class Founding:
         for one in [one for one in table.known.values() if one.tokens and one.name not in names]:
             if one is not table.own:
                 table.put(evolve(one, tokens=(), pending=one.tokens))
-        is_known = (
-            table.own.name in names or not stored
-        )  # with another node's data, it takes that one's place
+        # With another node's data, it takes that one's place.
+        is_known = table.own.name in names or not stored
         if table.own.tokens and is_known and table.own.name not in [one.name for one in owners]:
             self._withhold()
             self._was_learner = any([one.incarnation for one in owners])

@@ -155,7 +155,7 @@ class Serving:
 
         The report of a peer's new ring takes another connection, and may overtake such requests."""
         peer = acceptor.peer
-        if peer is None or (peer.has_same_ring and self.turn.mono_s >= peer.rings_changed_s + _OVERTAKEN_S):
+        if peer.has_same_ring and self.turn.mono_s >= peer.rings_changed_s + _OVERTAKEN_S:
             return False
         options = (group.read_level, group.write_level, group.resp, None)
         specs = [(INTERNAL.get(args[0]) or find(args), args) for args in group.requests]
@@ -239,11 +239,11 @@ class Serving:
         return True
 
 
-def _may_have_hints(peer: Peer | None) -> bool:
+def _may_have_hints(peer: Peer) -> bool:
     """Whether a peer of a plain cache is back after a cut, and this node's own link to it is still opening.
 
     Until then, this node is ready because it takes itself for alone, and would use old values."""
-    return peer is not None and peer.expected_until_s > 0 and peer.liveness is Liveness.DOWN
+    return peer.expected_until_s > 0 and peer.liveness is Liveness.DOWN
 
 
 def _was_busy(roster: Roster) -> bool:

@@ -90,9 +90,8 @@ class Proposals:
         cluster_map = ClusterMap.of(
             roster.own.ring.nodes.values(), roster.turn.now_ms, spreads=roster.settings.spreads
         )
-        is_unsure = (
-            bool(self.members.discovery.unmet_seeds) or len(cluster_map.shares) == 1
-        )  # it may be its own only seed
+        # It may be its own only seed.
+        is_unsure = bool(self.members.discovery.unmet_seeds) or len(cluster_map.shares) == 1
         size = 0 if partitioner.name == SLOTS else partitioner.ring_size
         cluster_map = replace(
             cluster_map, may_lack_owners=is_unsure and not self.identity.founders, ring_size=size

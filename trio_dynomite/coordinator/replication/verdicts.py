@@ -56,7 +56,7 @@ class Verdicts:
 
     def _on_asked(self, acceptor: Acceptor, call: AskVerdict, answer: Reply) -> None:
         replica_sets, terms = self.table.of_spans(call.spans), self.terms
-        if acceptor.peer is None or not self._may_judge(acceptor.peer, replica_sets):
+        if not self._may_judge(acceptor.peer, replica_sets):
             answer(None)
             return
         author = call.author or acceptor.peer.node.id

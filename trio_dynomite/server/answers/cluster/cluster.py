@@ -264,7 +264,6 @@ def links(session: Session, args: list[bytes]) -> bytes:
     into = [
         _link(b"from", acceptor.peer, acceptor.pipe.unsent, coordinator, resp)
         for acceptor in coordinator.roster.acceptors
-        if acceptor.peer is not None
     ]
     return array([*out, *into])
 

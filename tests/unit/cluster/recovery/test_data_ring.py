@@ -127,7 +127,7 @@ def test_keys_are_listed_without_a_replica_that_is_catching_up(monkeypatch: pyte
     assert len(cluster.ask("c1", "KEYS *")) == 16
 
 
-def test_a_read_at_a_joining_node_names_the_replicas_that_wait_for_seeds() -> None:
+def test_a_joining_node_names_the_replicas_that_wait_for_seeds() -> None:
     """The owners wait for the seeds b0 and c0, and a0 for the owners. Its client port is still closed."""
     tokens = {f"nodes.{rack}{at}.tokens": (token,) for rack in "abc" for at, token in enumerate((63, 31))}
     cluster = SimCluster("a0 a1 b0 b1 c0 c1", storage="disk", seeds="a0 b0 c0", settings=tokens)
@@ -139,3 +139,9 @@ def test_a_read_at_a_joining_node_names_the_replicas_that_wait_for_seeds() -> No
         reply = cluster._simulation.ask("a0", level, b"GET", b"k")
         assert reply.startswith(b"-NOREPLICAS")
         assert b"; a1, b1 may lack data" in reply
+    assert "needs the other nodes of cluster.seeds" in cluster.why_not_ready("a0")
+
+    cluster.start()
+    cluster.wait_settled()
+
+    assert {name for slot in range(20) for name in cluster.replicas("a0", str(slot))} == set(cluster.nodes)
