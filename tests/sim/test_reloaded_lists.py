@@ -32,6 +32,36 @@ def test_an_edit_beside_a_dead_node_fails_no_quorum(listed, storage):
     assert not cluster.problems("b1")
 
 
+@pytest.mark.parametrize("storage", ["memory", "disk"])
+@pytest.mark.parametrize("listed", ["b1", "a2 b1", "a2 b1 c2"])
+@pytest.mark.parametrize("nodes", ["a1 b1", "a1 b1 c1"])
+def test_deleted_nodes_that_read_the_list_confirm_it(nodes, listed, storage):
+    cluster = SimCluster.started(nodes, storage=storage)
+    cluster.edit(listed)
+    cluster.reload()
+    cluster.start()
+
+    for count in range(1, 60):
+        assert set(cluster.ask_each("b1", [f"INCR {key}" for key in KEYS])) == {count}
+        cluster.wait(0.2)
+
+    cluster.wait_until(lambda: cluster.problems("b1").keys() == {"nodes_left"})
+    cluster.stop(nodes.replace("b1", ""))
+    cluster.wait(5)
+    assert members(cluster) == listed
+    assert set(cluster.ask_each("b1", [f"INCR {key}" for key in KEYS])) == {60}
+
+
+def test_a_deleted_node_that_reads_its_former_list_no_longer_confirms():
+    cluster = SimCluster.started("a1 b1")
+    for listed, node in [("b1", "a1"), ("a1 b1", "a1"), ("b1", "b1")]:
+        cluster.edit(listed, on=node)
+        cluster.reload(node)
+        cluster.wait(5)
+
+    assert not cluster.logged("plan.adopted")
+
+
 def test_an_edit_that_one_node_has_read_shows_in_status_and_can_be_undone():
     cluster = SimCluster.started("a1 b1 c1")
     cluster.edit("a1 a2 b1 c1")

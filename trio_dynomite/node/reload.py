@@ -41,14 +41,13 @@ def apply(server: Server, before: Settings, now: Settings) -> list[tuple[Change,
     """Like `put_in_force`, and also take an edited `[[nodes]]`.
 
     Restarts in turn would do that, too. But beside a dead node, each would cost its keys their quorum."""
-    outcomes, members = put_in_force(server, before, now), server.coordinator.cluster.members
-    nodes = now.members
-    listed = members.table.listed
-    if (
-        members.table.has_seeds
-        or now.cluster.seeds is not None
-        or digest_of(nodes) == digest_of(listed.values())
-    ):
+    members, nodes = server.coordinator.cluster.members, now.members
+    listed, names = members.table.listed, [node.name for node in nodes]
+    has_seeds = members.table.has_seeds or now.cluster.seeds is not None
+    is_deleted = members.table.own.name not in names
+    members.table.deleting_list = digest_of(nodes) if is_deleted and not has_seeds else 0
+    outcomes = [] if is_deleted else put_in_force(server, before, now)
+    if is_deleted or has_seeds or digest_of(nodes) == digest_of(listed.values()):
         return outcomes
     if now.cluster != server.settings.cluster:
         why = "[cluster] has changed, too"
@@ -59,7 +58,6 @@ def apply(server: Server, before: Settings, now: Settings) -> list[tuple[Change,
         members.stored.keep()
         server.coordinator.cluster.keep()
         server.settings = evolve(server.settings, nodes=now.nodes)
-    names = [node.name for node in nodes]
     parts = {f"{_NODES}.{name}{key}" for name in (*listed, *names) for key in ("", ".tokens")}
     edit = Change(_NODES, list(listed), names), why and f"the edit needs a restart, because {why}"
     return [*[one for one in outcomes if one[0].setting not in parts], edit]
@@ -147,6 +145,8 @@ class Reload:
         staying = {node.name for node in settings.nodes} & {node.name for node in self.settings.nodes}
         if staying or settings.cluster.seeds is not None:
             log.info("the file no longer lists this node: its settings stay as they are")
+            if self.node is not None:
+                apply(self.node.server, self.settings, settings)
         else:
             self._failure = NONE_STAYS
             log.error("configuration not read again: all stays as it is", reason=NONE_STAYS)

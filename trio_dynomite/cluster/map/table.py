@@ -46,6 +46,8 @@ class MemberTable:
     known_map: KnownMap = field(init=False)
     listed: dict[str, Node] = field(init=False)
     """The nodes of its file."""
+    deleting_list: int = 0
+    """The digest of an edited list that lacks this node. It agrees to that one, but runs on with `listed`."""
     has_seeds: bool = False
     """Nodes can join. Otherwise, the configuration lists all members."""
     is_introduced: bool = True

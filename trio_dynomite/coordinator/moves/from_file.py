@@ -4,8 +4,8 @@ Without seeds, the file lists the whole ring. With them, it may give its own nod
 own. The rules:
 
 1. No file changes an owner. Until its change is in the cluster map, a node serves the ring that it has.
-2. A list is proposed when all its running nodes have it, among them two owners or most of the voters. So one
-   wrong file changes nothing.
+2. A list is proposed when all its running nodes have it. So must two owners or most of the voters, which may
+   be nodes that it deletes. So one wrong file changes nothing.
 3. A deleted node stays an owner until its slots are copied. Without a vote, it is dropped only if it is down,
    and if others have all its writes or `storage.accept_loss` gives them up. A new node that running nodes
    still refuse cannot see their writes and votes, so it leaves that decision to the others.
@@ -96,7 +96,7 @@ class FromFile:
 
     @property
     def node_list(self) -> int:
-        """As in `Progress`."""
+        """The digest of the list that this node would propose; 0 with seeds."""
         members = self.members
         return 0 if members.table.has_seeds else digest_of(members.table.listed.values())
 
@@ -169,7 +169,8 @@ class FromFile:
         if why or self.with_other_list:
             self._report(why)
             return
-        first = (self._owners(agreeing) or agreeing)[0]
+        staying = [name for name in agreeing if name not in self._deleted]
+        first = (self._owners(staying) or staying)[0]
         is_stuck = not is_majority(answers, voters) and first == self.roster.node.name
         if droppable and (self.roster.settings.accepts_loss if self.needed else is_stuck):
             if self.needed:
@@ -205,8 +206,8 @@ class FromFile:
         if self._confirm([*agreeing, *silent], voters):
             return f"the edit of [[nodes]] waits for more owners of slots: start {', '.join(silent)}"
         return (
-            f"no second owner of slots has the [[nodes]] of {roster.node.name}: correct that file, or add"
-            " new nodes first and delete fewer nodes at a time"
+            f"no second owner of slots has the [[nodes]] of {roster.node.name}: if that file is right,"
+            " give it to the deleted nodes, too, and send them SIGHUP"
         )
 
     def _confirm(self, names: list[str], voters: list[str]) -> bool:

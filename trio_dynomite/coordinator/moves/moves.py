@@ -168,7 +168,7 @@ class Moves:
             obstacle=obstacle,
             weight=roster.settings.weight,
             awaits_seeds=self.cluster.data_ring.is_guess,
-            node_list=self.from_file.node_list,
+            node_list=self.members.table.deleting_list or self.from_file.node_list,
         )
 
     def tick(self) -> None:
