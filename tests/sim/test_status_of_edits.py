@@ -57,7 +57,7 @@ def test_a_new_node_forces_out_no_node_that_refuses_it(nodes, accepts_loss):
 
     assert not cluster.logged("plan.adopted")
     assert cluster.info("b1")["ring"] == ring
-    assert "add new nodes first" in details(cluster, "b1")["move_stuck"]
+    assert "give it to the deleted nodes" in details(cluster, "b1")["move_stuck"]
 
 
 def test_deleted_nodes_must_keep_running_until_they_have_left():
@@ -77,6 +77,30 @@ def test_deleted_nodes_must_keep_running_until_they_have_left():
     cluster.stop("a1 b1")
     cluster.wait(5)
     assert not cluster.problems("c1")
+
+
+def test_nobody_is_told_to_start_a_removed_node():
+    cluster = SimCluster.started("a1 a2 b1 c1", seeds="a1")
+    assert "error" not in cluster.admin("a1", "/api/plan", remove="a2")
+    cluster.wait(15)
+    cluster.stop("a2")
+    cluster.wait(2.5)
+
+    assert cluster.status("a1")["status"] == "ok"
+    assert "Start" not in str(cluster.status("a1")["problems"])
+
+
+def test_a_dead_node_that_is_being_replaced_need_not_be_started():
+    cluster = SimCluster.started("a1 b1 c1 c3")
+    cluster.kill("c1")
+    cluster.wait(3)
+    cluster.edit("a1 b1 c2 c3")
+    cluster.reload()
+    cluster.wait(5)
+
+    advice = {one["text"]: one["advice"] for one in cluster.status("a1")["problems"]}
+    assert advice["c1 is down"].startswith("It is being removed")
+    assert advice["c2 is down"].startswith("Start it")
 
 
 def test_a_new_node_that_still_starts_is_no_stuck_move():

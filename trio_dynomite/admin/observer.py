@@ -78,15 +78,23 @@ class Observer:
         own = coordinator.node.name
         found = [Trouble(kind, result["time"], nodes) for kind, nodes in seen_here.items() if nodes]
         troubles[own] = [*troubles[own], *found]
-        listed = frozenset([node.name for node in server.settings.nodes if node.may_be_first])
-        coordinators = [server.settings.engine_of(node) for node in server.settings.nodes]
-        has_servers = any([name in kinds.SERVED for name in coordinators])
-        settings = Settings(
-            server.settings.hints.max_window, listed, has_servers, coordinator.moves.from_file.decides
-        )
-        result["problems"] = find_problems(result, troubles, settings)
+        result["problems"] = find_problems(result, troubles, self._settings())
         result["status"] = status_of(result["problems"])
         return result
+
+    def _settings(self) -> Settings:
+        settings, moves = self.server.settings, self.server.coordinator.moves
+        table, cluster_map = moves.members.table, moves.members.cluster_map
+        shares = cluster_map.shares if cluster_map else ()
+        without_share = table.known.keys() - {share.name for share in shares}
+        return Settings(
+            hint_window_s=settings.hints.max_window,
+            listed=frozenset([node.name for node in settings.nodes if node.may_be_first]),
+            has_storage_servers=any([settings.engine_of(node) in kinds.SERVED for node in settings.nodes]),
+            follows_files=moves.from_file.decides,
+            leaving=frozenset([*moves.from_file.leaving, *[one.name for one in shares if one.is_leaving]]),
+            unneeded=frozenset(without_share if shares and table.has_seeds else ()),
+        )
 
     def where(self, key: bytes) -> dict[str, Any]:
         """Where a key is: its position and its ranges."""

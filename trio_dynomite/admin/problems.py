@@ -55,7 +55,7 @@ Problem = dict[str, Any]
 
 @frozen
 class Settings:
-    """What the texts need to know of the configuration."""
+    """What the texts need to know of the configuration and the cluster map."""
 
     hint_window_s: float = 0.0
     """How long hints are kept for a node that is down; 0 keeps them forever."""
@@ -65,6 +65,10 @@ class Settings:
     """A node that has lost its server closes its ports, so its peers cannot tell it from one that ended."""
     follows_files: bool = False
     """The files give the ring, and not the planner."""
+    leaving: frozenset[str] = frozenset()
+    """The nodes that the cluster map or an edited file is removing."""
+    unneeded: frozenset[str] = frozenset()
+    """The members without a share that are forgotten soon after they stop."""
 
 
 def status_of(problems: Sequence[Problem]) -> str:
@@ -236,7 +240,7 @@ def _unreachable(
 ) -> Iterator[Problem]:
     refusing = _refusing(document, troubles)
     racks: dict[tuple[str, str], list[Mapping[str, Any]]] = {}
-    for node in document["nodes"]:
+    for node in [node for node in document["nodes"] if node["name"] not in settings.unneeded]:
         racks.setdefault((node["datacenter"], node["rack"]), []).append(node)
     for (datacenter, rack), nodes in racks.items():
         downs = [node for node in nodes if node["liveness"] == "down" and node["name"] not in refusing]
@@ -259,6 +263,9 @@ def _down(document: Document, nodes: Sequence[Mapping[str, Any]], text: str, set
     if kept:
         until = f" until {_clock(since + settings.hint_window_s)}" if settings.hint_window_s else ""
         reasons.append(f"{_count(kept)} hint{'s are' if kept != 1 else ' is'} kept for {whom}{until}.")
+    if settings.leaving.issuperset(names):
+        advice = f"It is being removed. Start {whom} only if the move gets stuck, or keys are unavailable."
+        return _problem("node_down", WARNING, names, since, text, " ".join(reasons), advice)
     start = "Start"
     if settings.has_storage_servers:
         start = "A node that still runs may be waiting for its storage server: see its log. Otherwise, start"

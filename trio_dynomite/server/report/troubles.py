@@ -240,7 +240,8 @@ def _of_moves(coordinator: Coordinator) -> Iterator[Trouble]:
     if moves.is_steering and cluster_map is not None:
         leaving = sum([one.is_leaving for one in cluster_map.shares])
         slots = sum([len(one.slots) for one in cluster_map.moves()])
-        yield Trouble("slots_moving", reason=f"slots to move: {slots:,}; nodes that leave: {leaving}")
+        copying = f"slots to move: {slots:,}" if slots else "the last steps are under way"
+        yield Trouble("slots_moving", reason=f"{copying}; nodes that leave: {leaving}")
     elif others := ", ".join(moves.from_file.with_other_list):
         yield Trouble("slots_moving", reason=f"the move waits for {others} to read the same [[nodes]]")
     elif moves.from_file.is_wanted and not moves.from_file.obstacle:
