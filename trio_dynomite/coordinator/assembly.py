@@ -55,7 +55,7 @@ from trio_dynomite.protocol.calls import CheckToken
 from trio_dynomite.protocol.frames import LOCKS_IN_USE, Ability
 
 
-def assemble_engine(cluster: Cluster, deadlines: Deadlines, load: Load) -> Coordinator:
+def assemble_coordinator(cluster: Cluster, deadlines: Deadlines, load: Load) -> Coordinator:
     """Make a coordinator whose records are in memory. `Dispatcher.use` gives it another backend."""
     roster = cluster.roster
     table = make_replica_sets(roster.own.ring, roster.node, roster.peers, roster.keyspace)

@@ -18,7 +18,7 @@ from trio_dynomite.cluster.roster import Roster
 from trio_dynomite.commands.keyspace import Chance
 from trio_dynomite.config import Gossip, Settings
 from trio_dynomite.config.kinds import PRIMARIES
-from trio_dynomite.coordinator.assembly import assemble_engine
+from trio_dynomite.coordinator.assembly import assemble_coordinator
 from trio_dynomite.coordinator.coordinator import Coordinator
 from trio_dynomite.coordinator.limits.deadlines import Deadlines
 from trio_dynomite.coordinator.limits.load import Load
@@ -125,7 +125,7 @@ def _make_coordinator(roster: Roster, known: dict[str, Member], settings: Settin
     """Make the coordinator, with the backend for its store. Each backend is imported only if it is needed."""
     store, able = roster.store, roster.store.capabilities
     make = partial(
-        assemble_engine,
+        assemble_coordinator,
         deadlines=Deadlines(settings.timeouts.request, roster.busy),
         load=Load(settings.limits.requests_in_flight, settings.limits.request_bytes),
     )
