@@ -32,6 +32,8 @@ EVERY_S, _AGAIN_S = 5.0, 0.5
 _SLOTS_MAX = 1024
 """Slots that are handed over together."""
 _RECORDS_A_TURN = 5000
+_SLOTS_A_TURN = 32
+"""On disk, a slot takes a seek however few records it has, and clients wait during a turn."""
 
 
 @define(eq=False)
@@ -54,8 +56,8 @@ class Handoff:
     """Slots whose records are being deleted."""
     _keys: Iterator[bytes] | None = None
     """The keys that are left in the last of them."""
-    _is_opening: bool = False
-    """The store calls `_forget` when it has read that slot."""
+    _is_due: bool = False
+    """`_forget` is called without a tick: in the next turn, or when the store has read that slot."""
     _horizons: HandoffHorizons = field(init=False)
     _holders: set[Peer] = field(factory=set)
     """The replicas of the slots that are compared."""
@@ -112,7 +114,7 @@ class Handoff:
         if self._horizons.dropping is not None:
             self._horizons.go_on(_RECORDS_A_TURN)
         elif self._leaving:
-            if not self._is_opening:
+            if not self._is_due:
                 self._forget()
         elif self._comparison is not None:
             self._comparison.go_on()
@@ -206,12 +208,16 @@ class Handoff:
                 self._leaving = list(compared.slots)
 
     def _forget(self) -> None:
-        store, gone, self._is_opening = self.roster.store, 0, False
+        store, gone, self._is_due = self.roster.store, 0, False
+        for_later = len(self._leaving) - _SLOTS_A_TURN
         while self._leaving and gone < _RECORDS_A_TURN:
-            self._is_opening = True
+            self._is_due = True
+            if len(self._leaving) == for_later:
+                self.roster.turn.soon(self._forget)
+                break
             if not self.roster.store.when_open(self._leaving[-1:], self._forget):
                 break
-            self._is_opening = False
+            self._is_due = False
             slot = self._leaving[-1]
             self.repairing.horizons.clear(slot)
             if self._keys is None and store.is_huge(slot):

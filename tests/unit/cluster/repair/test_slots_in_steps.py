@@ -200,6 +200,28 @@ def test_previous_owner_deletes_a_large_slot_in_steps(
     assert set(owner.store.records[slot]) == set(KEYS[is_collected:])
 
 
+def test_previous_owner_deletes_many_small_slots_in_several_turns(monkeypatch: pytest.MonkeyPatch) -> None:
+    simulation, keys = Simulation(layout([2]), seed=1), [b"key:%d" % number for number in range(400)]
+    simulation.start()
+    write(simulation, b"MSET", *sorted(keys * 2))
+    simulation.run_for(1.0)
+    former, owner = (node.coordinator for node in simulation.nodes.values())
+    moved = [key for key in keys if owner.table.of_key(key).is_primary]
+    former.replica.merge_records(owner.replica.records_of(moved))
+    slots_at, forget = dict[float, set[int]](), type(former.store).forget
+
+    def noting(self: Any, slot: int, key: bytes) -> None:
+        if key in moved:
+            slots_at.setdefault(former.turn.mono_s, set()).add(slot)
+        forget(self, slot, key)
+
+    monkeypatch.setattr(type(former.store), "forget", noting)
+    simulation.run_for(10.0)
+
+    assert former.repair.handoff.is_done
+    assert max(map(len, slots_at.values())) < len(moved) / 2
+
+
 @pytest.mark.parametrize("is_budget_spent", [False, True])
 def test_a_previous_owner_keeps_the_keys_whose_hints_were_dropped(is_budget_spent: bool) -> None:
     simulation, keys = Simulation(layout([2]), seed=1), KEYS[:STEP]
