@@ -4,6 +4,8 @@ Known differences, kept out on purpose, of requests that make no sense: numbers 
 `2x`, Valkey reads with `atoi`; and where STREAMS stands twice, it looks a second time in another way.
 """
 
+from itertools import product
+
 import pytest
 from hypothesis import HealthCheck, assume, given, settings
 from hypothesis import strategies as st
@@ -34,6 +36,16 @@ def requests(spec: CommandSpec) -> st.SearchStrategy[list[bytes]]:
     )
 
 
+def assert_same_keys(valkey: Connection, resp: int, request: list[bytes]) -> None:
+    for subcommand in (b"GETKEYS", b"GETKEYSANDFLAGS"):
+        args = [b"COMMAND", subcommand, *request]
+        try:
+            ours = command(args, resp)
+        except CommandError as refusal:
+            ours = error(str(refusal))
+        assert ours == valkey(*args), request
+
+
 @pytest.mark.parametrize("spec", WITH_KEYS, ids=lambda spec: spec.name)
 def test_command_getkeys_matches_valkey_for_random_arguments(
     valkey: Connection, resp: int, spec: CommandSpec
@@ -47,12 +59,15 @@ def test_command_getkeys_matches_valkey_for_random_arguments(
     @given(request=requests(spec))
     def compare(request: list[bytes]) -> None:
         assume([word.upper() for word in request].count(b"STREAMS") < 2)
-        for subcommand in (b"GETKEYS", b"GETKEYSANDFLAGS"):
-            args = [b"COMMAND", subcommand, *request]
-            try:
-                ours = command(args, resp)
-            except CommandError as refusal:
-                ours = error(str(refusal))
-            assert ours == valkey(*args)
+        assert_same_keys(valkey, resp, request)
 
     compare()
+
+
+@pytest.mark.parametrize("name", [b"XREAD", b"XREADGROUP"])
+def test_command_getkeys_matches_valkey_wherever_streams_stands(
+    valkey: Connection, resp: int, name: bytes
+) -> None:
+    for before, after in product(range(5), range(8)):
+        for options in product([b"a", b"COUNT", b"GROUP"], repeat=before):
+            assert_same_keys(valkey, resp, [name, *options, b"STREAMS", *PLAIN[:after]])

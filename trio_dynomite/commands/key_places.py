@@ -110,6 +110,8 @@ def _sort_ro(args: list[bytes]) -> list[Access]:
 
 def _xreadgroup(args: list[bytes]) -> list[Access] | None:
     """The specification would take a group or consumer called STREAMS for that keyword."""
+    if [word.upper() for word in args].count(b"STREAMS") < 2:
+        return None
     return [(key, _specs("xreadgroup")[0]["flags"]) for key in stream_keys(args)] or None
 
 
