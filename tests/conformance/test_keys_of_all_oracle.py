@@ -2,16 +2,17 @@
 
 Known differences, kept out on purpose, of requests that make no sense: numbers of keys that are none, like
 `2x`, Valkey reads with `atoi`; and where STREAMS stands twice, it looks a second time in another way.
+It also takes a destination of SORT that is named like an option for that option. Our ACL must not.
 """
 
-from itertools import product
+from itertools import pairwise, product
 
 import pytest
 from hypothesis import HealthCheck, assume, given, settings
 from hypothesis import strategies as st
 
 from tests.conformance.oracle import OURS_ALONE, Connection
-from trio_dynomite.commands.introspection import command
+from trio_dynomite.commands.introspection import command, get_keys
 from trio_dynomite.commands.reference import key_specs
 from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.commands.table import SPECS, SUBCOMMANDS
@@ -24,6 +25,7 @@ PLAIN = [b"a", b"b", b"c", b"0", b"1", b"2", b"3"]
 WORDS = [b"STORE", b"storedist", b"STREAMS", b"streams", b"GET", b"BY", b"LIMIT", b"COUNT", b"GROUP", b"SET"]
 WORDS += [b"KEYS", b"COPY", b"AUTH", b"auth2", b""]
 MAXIMUM = 5
+MISREAD = {(b"STORE", option) for option in (b"STORE", b"GET", b"BY", b"LIMIT")}
 
 
 def requests(spec: CommandSpec) -> st.SearchStrategy[list[bytes]]:
@@ -59,9 +61,14 @@ def test_command_getkeys_matches_valkey_for_random_arguments(
     @given(request=requests(spec))
     def compare(request: list[bytes]) -> None:
         assume([word.upper() for word in request].count(b"STREAMS") < 2)
+        assume(spec.name != "sort" or MISREAD.isdisjoint(pairwise(request)))
         assert_same_keys(valkey, resp, request)
 
     compare()
+
+
+def test_the_destination_of_sort_may_be_named_like_an_option() -> None:
+    assert get_keys([b"SORT", b"a", b"STORE", b"STORE", b"ALPHA"]) == [b"a", b"STORE"]
 
 
 @pytest.mark.parametrize("name", [b"XREAD", b"XREADGROUP"])
