@@ -20,7 +20,7 @@ from attrs import define, field
 from trio_dynomite.protocol.replies import REFUSALS
 from trio_dynomite.testing.connection import LOST
 
-PATIENCE_S = 4.0
+PATIENCE_S = 6.0
 """Longer than `timeouts.request`: a node that lives has answered by then."""
 _CONNECT_S = 1.0
 _UNSURE = ("UNKNOWN",)

@@ -95,8 +95,9 @@ class Storage:
 class Timeouts:
     """`[timeouts]`, all in seconds."""
 
-    request: kinds.Seconds = 2.0
-    """A client request that is not answered by then is answered with an error."""
+    request: kinds.Seconds = 4.0
+    """A client request that is not answered by then is answered with an error. The default outlasts a
+    failover, which takes a little more than `down_after`, and ends before the 5 s that many clients wait."""
     connect: kinds.Seconds = 1.0
     """Each round trip of an attempt to connect to a peer."""
     heartbeat: kinds.Seconds = 0.2
