@@ -24,6 +24,7 @@ from trio_dynomite.server.answers.config.kept import PARAMETERS
 from trio_dynomite.server.answers.config.reload import missing_events, put_in_force
 from trio_dynomite.server.server import Server
 from trio_dynomite.storage.last_run import boot_id
+from trio_dynomite.topology.changes import MapError
 from trio_dynomite.topology.listed import NONE_STAYS, digest_of
 from trio_dynomite.wording import quoted_value
 
@@ -37,22 +38,38 @@ _UNREADABLE = (
 )
 
 
-def apply(server: Server, before: Settings, now: Settings) -> list[tuple[Change, str]]:
-    """Like `put_in_force`, and also take an edited `[[nodes]]`.
+def apply(server: Server, before: Settings, now: Settings) -> tuple[Settings, list[tuple[Change, str]]]:
+    """Take an edited file. Return the settings that count as read, and the outcome of each change.
+
+    A node that the file lacks keeps its settings: it must run on, to hand its keys over. Raises MapError,
+    and changes nothing, if the file lacks all nodes."""
+    table = server.coordinator.cluster.members.table
+    names = [node.name for node in now.members]
+    has_seeds = table.has_seeds or now.cluster.seeds is not None
+    if table.own.name in names:
+        table.deleting_list = 0
+        outcomes = put_in_force(server, before, now)
+        return now, outcomes if has_seeds else _relist(server, now, outcomes)
+    if not has_seeds and table.listed.keys().isdisjoint(names):
+        raise MapError(NONE_STAYS)
+    table.deleting_list = 0 if has_seeds else digest_of(now.members)
+    return before, []
+
+
+def _relist(server: Server, now: Settings, outcomes: list[tuple[Change, str]]) -> list[tuple[Change, str]]:
+    """Take an edited `[[nodes]]`, and return `outcomes` with one entry for it.
 
     Restarts in turn would do that, too. But beside a dead node, each would cost its keys their quorum."""
     members, nodes = server.coordinator.cluster.members, now.members
     listed, names = members.table.listed, [node.name for node in nodes]
-    has_seeds = members.table.has_seeds or now.cluster.seeds is not None
-    is_deleted = members.table.own.name not in names
-    members.table.deleting_list = digest_of(nodes) if is_deleted and not has_seeds else 0
-    outcomes = [] if is_deleted else put_in_force(server, before, now)
-    if is_deleted or has_seeds or digest_of(nodes) == digest_of(listed.values()):
+    if digest_of(nodes) == digest_of(listed.values()):
         return outcomes
     if now.cluster != server.settings.cluster:
         why = "[cluster] has changed, too"
     elif now.string_max < server.settings.string_max:
-        why = "the limit for strings becomes lower"
+        # Only a single node has the higher default, and the limit is fixed at the start.
+        is_default = now.limits.bulk == server.settings.limits.bulk
+        why = "it gives a single node its first peer" if is_default else "limits.bulk has changed, too"
     elif not (why := members.table.why_not_relist(nodes)):
         members.table.relist(nodes)
         members.stored.keep()
@@ -100,7 +117,7 @@ class Reload:
     async def now(self) -> None:
         """Read the configuration; log what is different, and whether that is in force.
 
-        After the end of a run, it waits for the next, so that the file replaces what is carried over."""
+        Outside a run, it waits for the next, so that the file replaces what is carried over."""
         try:
             # In a thread: the file may be on a file system that hangs.
             settings = await trio.to_thread.run_sync(self._read, abandon_on_cancel=True)
@@ -109,19 +126,24 @@ class Reload:
             self._failure = _UNREADABLE  # the details may quote a secret
             return
         self._failure = ""
-        if self.name not in [node.name for node in settings.nodes]:
-            self._note_deleted(settings)
-            return
-        while self.node is not None and self.node.hub.is_closed:
+        while self.node is None or self.node.hub.is_closed:
             self._has_begun = trio.Event()
             await self._has_begun.wait()
-        before, self.settings = self.settings, settings
-        outcomes: list[tuple[Change, str]] = []
-        if self.node is not None:
-            if self.node.certificates is not None:
-                self.node.certificates.wake.set()
-            server = self.node.server
-            self.node.hub.turn(lambda: outcomes.extend(apply(server, before, settings)))
+        if self.node.certificates is not None:
+            self.node.certificates.wake.set()
+        self.node.hub.turn(partial(self._take, self.node.server, settings))
+
+    def _take(self, server: Server, settings: Settings) -> None:
+        before = self.settings
+        try:
+            self.settings, outcomes = apply(server, before, settings)
+        except MapError as refusal:
+            self._failure = str(refusal)
+            log.error("configuration not read again: all stays as it is", reason=self._failure)
+            return
+        if self.settings is not settings:
+            log.info("the file no longer lists this node: its settings stay as they are")
+            return
         if refused := [change.setting for change, why in outcomes if why and change.setting in PARAMETERS]:
             self.settings = _with(settings, before, refused)  # so that the next SIGHUP tries again
             self._failure = f"the old value stays for {', '.join(refused)}"
@@ -139,17 +161,6 @@ class Reload:
         settings = self.read()
         is_listed = self.name in [node.name for node in settings.nodes]
         return descriptors.fitted(settings.of_node(self.name)) if is_listed else settings
-
-    def _note_deleted(self, settings: Settings) -> None:
-        """Keep the settings of a node that the file lacks. It must run on, to hand its keys over."""
-        staying = {node.name for node in settings.nodes} & {node.name for node in self.settings.nodes}
-        if staying or settings.cluster.seeds is not None:
-            log.info("the file no longer lists this node: its settings stay as they are")
-            if self.node is not None:
-                apply(self.node.server, self.settings, settings)
-        else:
-            self._failure = NONE_STAYS
-            log.error("configuration not read again: all stays as it is", reason=NONE_STAYS)
 
     # CONFIG REWRITE
 

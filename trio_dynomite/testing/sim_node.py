@@ -5,6 +5,7 @@ from __future__ import annotations
 import random
 from collections import deque
 from collections.abc import Callable
+from contextlib import suppress
 from functools import partial
 from itertools import count
 from typing import TYPE_CHECKING
@@ -36,6 +37,7 @@ from trio_dynomite.testing.disk import SimDirectory, SimDisk
 from trio_dynomite.testing.invariants import Invariants
 from trio_dynomite.testing.network import Nobody
 from trio_dynomite.testing.server import SimServer
+from trio_dynomite.topology.changes import MapError
 from trio_dynomite.topology.partitioner import Partitioner
 from trio_dynomite.turn import FLUSHES_MAX, end_turn
 
@@ -352,10 +354,11 @@ class SimNode:
 
     def reload(self) -> None:
         """Put in force what has changed in its settings, as after SIGHUP."""
-        before, self._read = self._read, self.settings
+        settings = self.settings
 
         def act() -> None:
-            apply(self.front, before, self._read)
+            with suppress(MapError):  # a process only reports it
+                self._read, _ = apply(self.front, self._read, settings)
 
         self.turn(act)
 
