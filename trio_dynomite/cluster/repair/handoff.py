@@ -20,7 +20,7 @@ from trio_dynomite.cluster.recovery.horizon import HandoffHorizons
 from trio_dynomite.cluster.repair.comparison import Comparison, Repairing
 from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.frames import Condition
-from trio_dynomite.storage.contract import SLOTS
+from trio_dynomite.storage.contract import KEYS_A_STEP, SLOTS
 from trio_dynomite.topology.spans import common
 
 if TYPE_CHECKING:
@@ -31,9 +31,10 @@ EVERY_S, _AGAIN_S = 5.0, 0.5
 """Between two looks for records to hand over: if there were none, and otherwise."""
 _SLOTS_MAX = 1024
 """Slots that are handed over together."""
-_RECORDS_A_TURN = 5000
-_SLOTS_A_TURN = 32
-"""On disk, a slot takes a seek however few records it has, and clients wait during a turn."""
+_RECORDS_A_TURN = 500
+"""How many are deleted in a turn, during which clients wait."""
+_SEEK_RECORDS = 16
+"""What a slot takes of that budget: on disk, it needs a seek however few records it has."""
 
 
 @define(eq=False)
@@ -112,7 +113,7 @@ class Handoff:
     def tick(self) -> None:
         """Do the next step."""
         if self._horizons.dropping is not None:
-            self._horizons.go_on(_RECORDS_A_TURN)
+            self._horizons.go_on(KEYS_A_STEP)
         elif self._leaving:
             if not self._is_due:
                 self._forget()
@@ -208,32 +209,29 @@ class Handoff:
                 self._leaving = list(compared.slots)
 
     def _forget(self) -> None:
-        store, gone, self._is_due = self.roster.store, 0, False
-        for_later = len(self._leaving) - _SLOTS_A_TURN
-        while self._leaving and gone < _RECORDS_A_TURN:
-            self._is_due = True
-            if len(self._leaving) == for_later:
-                self.roster.turn.soon(self._forget)
-                break
-            if not self.roster.store.when_open(self._leaving[-1:], self._forget):
-                break
-            self._is_due = False
+        store, budget, self._is_due = self.roster.store, _RECORDS_A_TURN, False
+        while self._leaving and budget > 0:
             slot = self._leaving[-1]
+            if self._keys is None and not store.when_open([slot], self._forget):
+                self._is_due = True
+                return
             self.repairing.horizons.clear(slot)
-            if self._keys is None and store.is_huge(slot):
-                self._keys = store.keys(slot)
-            if self._keys is None:
+            if store.capabilities.is_remote:  # its slots are open for one turn only
                 keys = [key for key, _ in store.walk(slot)]
             else:
-                keys = list(islice(self._keys, _RECORDS_A_TURN))
-            if self._keys is None or not keys:
+                self._keys = self._keys or store.keys(slot)
+                keys = list(islice(self._keys, budget))
+            if self._keys is None or len(keys) < budget:
                 self._keys = None
                 self._leaving.pop()
             for key in keys:
                 if key in store.records[slot]:
                     store.forget(slot, key)
-            gone += len(keys)
-        self.handed_over += gone
-        if not self._leaving:
+            self.handed_over += len(keys)
+            budget -= len(keys) + _SEEK_RECORDS
+        if self._leaving:
+            self._is_due = True
+            self.roster.turn.soon(self._forget)
+        else:
             self._next_s = 0.0
             self.roster.log("ring.shed", records=self.handed_over)

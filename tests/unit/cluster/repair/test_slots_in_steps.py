@@ -18,6 +18,7 @@ from trio_dynomite.data.stamp import MAJORITY, horizon_at, partial_horizon
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.storage import store, tombstones, verify
+from trio_dynomite.testing import sim_node
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 
@@ -29,7 +30,7 @@ KEYS = [b"{queue}%d" % number for number in range(10 * STEP)]
 
 @pytest.fixture
 def simulation(monkeypatch: pytest.MonkeyPatch) -> Simulation:
-    for module in (store, tombstones, verify):
+    for module in (handoff, store, tombstones, verify):
         monkeypatch.setattr(module, "KEYS_A_STEP", STEP)
     monkeypatch.setattr(parts, "_KEYS_A_PART", STEP // 4)
     monkeypatch.setattr(parts, "_SORTED_A_TURN", STEP)
@@ -191,8 +192,8 @@ def test_previous_owner_deletes_a_large_slot_in_steps(
         owner.store.set_horizon(slot, horizon_at(owner.turn.now_ms - 100))
 
     left = [len(KEYS)]
-    while left[-1] and len(left) < 1500:
-        simulation.run_for(0.02)
+    while left[-1] and len(left) < 30 / sim_node._TURN_S:
+        simulation.run_for(sim_node._TURN_S)
         left.append(len(former.store.records[slot]))
 
     assert not left[-1]
