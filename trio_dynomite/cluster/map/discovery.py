@@ -155,7 +155,7 @@ class Discovery:
             self._introduced("a serving node sent the members")
         elif has_answer and self._knows_enough(self._awaited_seeds):
             self._introduced("a seed sent the members")
-        elif self.seeds.are_connected and (self.stored.was_alone or waited_s > FIRST_S):
+        elif self._is_last or (self.seeds.are_connected and (self.stored.was_alone or waited_s > FIRST_S)):
             self._introduced("there is no other node to ask")
         elif waited_s > self.wait_s and not self.seeds.refusals and not self._may_be_missing_others:
             self._introduced("no seed answered in time")
@@ -186,6 +186,15 @@ class Discovery:
         if self.roster.store.is_restored and not (table.may_be_owner or is_still_refused):
             return True
         return not self.seeds.may_know_more(silent, table.known)
+
+    @property
+    def _is_last(self) -> bool:
+        """Whether all other nodes were removed and have stopped. No cluster map is made without this one."""
+        cluster_map, seeds = self.table.known_map.cluster_map, self.seeds
+        if cluster_map is None or seeds.silent or seeds.refusals or self.lacks_list or self.unmet_seeds:
+            return False
+        is_current = self.needs_no_seeds and self.roster.store.start.is_whole
+        return is_current and [share.name for share in cluster_map.shares] == [self.table.own.name]
 
     @property
     def _waited_s(self) -> float:
