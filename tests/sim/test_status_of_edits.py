@@ -128,3 +128,42 @@ def test_a_new_node_that_refuses_a_deleted_one_does_not_ask_for_seeds():
 
     assert "ends by itself" in cluster.logged("peer.refused", "c2")[0]
     assert "seeds" not in str(cluster.logged("peer.refused", "c2"))
+
+
+def test_a_new_node_that_is_not_accepted_reports_no_outage_of_the_others():
+    cluster = SimCluster.started("a1 b1 c1")
+    cluster.edit("a1 a2 b1 c1")
+    cluster.start("a2")
+    cluster.wait(3)
+    assert cluster.problems("a2")["keys_unavailable"] == "a2 serves no clients"
+
+
+def test_nobody_is_simply_told_to_start_a_paused_node():
+    cluster = SimCluster.started("a1 a2")
+    cluster.pause("a2")
+    cluster.wait(10)
+
+    advice = {one["kind"]: one["advice"] for one in cluster.status("a1")["problems"]}
+    assert "may be paused" in advice["node_down"]
+    assert advice["keys_unavailable"] == "Resume, reconnect or start a2."
+
+
+def test_a_slot_that_moves_in_two_racks_counts_once():
+    cluster = SimCluster.started("a1 b1 c1 d1")
+    slots = cluster.status("a1")["cluster"]["ring_size"]
+    cluster.edit("a1 b1 c2 d2")
+    cluster.reload()
+    cluster.wait(5)
+    assert details(cluster, "a1")["slots_moving"].startswith(f"Slots to move: {slots:,};")
+
+
+@pytest.mark.parametrize("seeds", ["a1", "a1 b1"])
+def test_the_last_node_does_not_wait_for_removed_ones_when_it_restarts(seeds):
+    cluster = SimCluster.started("a1 b1", storage="disk", seeds=seeds)
+    assert "error" not in cluster.admin("a1", "/api/plan", remove="b1", whole_racks=True)
+    cluster.wait(8)
+    cluster.stop()
+    cluster.edit("a1")
+    cluster.start("a1")
+    cluster.wait(1)
+    assert not cluster.why_not_ready("a1")

@@ -84,16 +84,16 @@ class Observer:
 
     def _settings(self) -> Settings:
         settings, moves = self.server.settings, self.server.coordinator.moves
-        table, cluster_map = moves.members.table, moves.members.cluster_map
+        peers, cluster_map = moves.roster.peers, moves.members.cluster_map
         shares = cluster_map.shares if cluster_map else ()
-        without_share = table.known.keys() - {share.name for share in shares}
         return Settings(
             hint_window_s=settings.hints.max_window,
             listed=frozenset([node.name for node in settings.nodes if node.may_be_first]),
             has_storage_servers=any([settings.engine_of(node) in kinds.SERVED for node in settings.nodes]),
             follows_files=moves.from_file.decides,
             leaving=frozenset([*moves.from_file.leaving, *[one.name for one in shares if one.is_leaving]]),
-            unneeded=frozenset(without_share if shares and table.has_seeds else ()),
+            unneeded=frozenset(filter(moves.is_unneeded, peers)),
+            hanging=frozenset([name for name, peer in peers.items() if peer.hangs]),
         )
 
     def where(self, key: bytes) -> dict[str, Any]:

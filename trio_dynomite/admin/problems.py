@@ -69,6 +69,8 @@ class Settings:
     """The nodes that the cluster map or an edited file is removing."""
     unneeded: frozenset[str] = frozenset()
     """The members without a share that are forgotten soon after they stop."""
+    hanging: frozenset[str] = frozenset()
+    """The nodes that have fallen silent without closing their ports, so that they may still run."""
 
 
 def status_of(problems: Sequence[Problem]) -> str:
@@ -83,7 +85,10 @@ def find_problems(
     """All that is wrong, the worst first; of the same severity what began last."""
     own = next(node for node in document["nodes"] if node["name"] == document["answered_by"])
     if own["state"] == "INIT":
-        missing = [_unopened(own, is_alone=len(document["nodes"]) == 1)]
+        missing = [_uninformed(own, "It has not opened its storage.", is_alone=len(document["nodes"]) == 1)]
+    elif own["state"] == "JOINING" and _refusing(document, troubles):
+        refused = _uninformed(own, "Running nodes have not accepted it.", is_alone=False)
+        missing = [refused, *_unreachable(document, troubles, settings)]
     else:
         missing = [*_unavailable(document, troubles, settings), *_unreachable(document, troubles, settings)]
     found = [
@@ -123,9 +128,9 @@ def _problem(
 # Unavailable keys
 
 
-def _unopened(own: Mapping[str, Any], *, is_alone: bool) -> Problem:
-    """The node that answers has called no peer yet, so it must not advise to start any."""
-    text, detail = f"{own['name']} serves no clients", "It has not opened its storage."
+def _uninformed(own: Mapping[str, Any], detail: str, *, is_alone: bool) -> Problem:
+    """The node that answers has reached no peer yet, so it cannot tell what their clients get."""
+    text = f"{own['name']} serves no clients"
     advice = "" if is_alone else "Until then, it knows nothing of the other nodes, which may serve. Ask them."
     return _problem("keys_unavailable", CRITICAL, [own["name"]], own["since"], text, detail, advice)
 
@@ -167,7 +172,9 @@ def _unavailable(
             text, details = f"Some writes wait{where}", (_TAKEOVER if missing else _COPYING, "", "")
         else:
             text = f"Clients{where} get NOREPLICAS"
-            way_out = _way_out(datacenter, [nodes[name] for name in missing], lost, refusing, is_whole)
+            way_out = _way_out(
+                datacenter, [nodes[name] for name in missing], lost, refusing, is_whole, settings
+            )
             details = _needs(datacenter, lost, nodes.values()), *way_out
         yield _problem("keys_unavailable", CRITICAL, missing, since, text, *details)
 
@@ -207,10 +214,12 @@ def _way_out(
     lost: Sequence[Mapping[str, Any]],
     refusing: set[str],
     is_whole: bool,
+    settings: Settings,
 ) -> tuple[str, str]:
     """Advice and a command. `is_whole`: no replica says that it may lack writes, or has some in doubt."""
     if stopped := [one["name"] for one in missing if one["liveness"] != "up" and one["name"] not in refusing]:
-        start = f"Start {words.names(stopped, 'or')}."
+        verb = "Resume, reconnect or start" if settings.hanging.intersection(stopped) else "Start"
+        start = f"{verb} {words.names(stopped, 'or')}."
     elif running := [node["name"] for node in missing]:
         start = f"Solve the problem of {words.names(running, 'or')}."
     else:
@@ -250,7 +259,7 @@ def _unreachable(
             for node in downs:
                 yield _down(document, [node], f"{node['name']} is down", settings)
         for node in nodes:
-            if node["liveness"] == "limbo":
+            if node["liveness"] == "limbo" and node["name"] not in refusing:
                 yield _silent(node)
 
 
@@ -267,7 +276,9 @@ def _down(document: Document, nodes: Sequence[Mapping[str, Any]], text: str, set
         advice = f"It is being removed. Start {whom} only if the move gets stuck, or keys are unavailable."
         return _problem("node_down", WARNING, names, since, text, " ".join(reasons), advice)
     start = "Start"
-    if settings.has_storage_servers:
+    if settings.hanging.intersection(names):
+        start = "A silent node may be paused, overloaded or cut off: check its machine. Otherwise, start"
+    elif settings.has_storage_servers:
         start = "A node that still runs may be waiting for its storage server: see its log. Otherwise, start"
     advice = f"{start} it under the same name, and it syncs with its peers:"
     if len(names) > 1:

@@ -1,7 +1,7 @@
 """Collect the reports of other nodes.
 
-They are requested over the peer links, on demand, and at most every two seconds. A node that does not answer
-delays only the first request, and its last report is kept.
+They are requested over the peer links, on demand: at most every two seconds, unless this node has seen the
+cluster change. A node that does not answer delays only the first request, and its last report is kept.
 """
 
 from __future__ import annotations
@@ -54,7 +54,9 @@ class Reports:
     with_other_users: list[str] = field(factory=list)
     """The last result of `compare_users`."""
     _compares_s: float = 0.0
-    _asked_s: float | None = None
+    _next_s: float = 0.0
+    _view: object = None
+    """What this node knew of the cluster when it last asked."""
     _waiting: set[str] = field(factory=set)
     """Peers that have not answered yet."""
     _awaited: set[str] = field(factory=set)
@@ -121,15 +123,19 @@ class Reports:
         """Send the requests that are due. Runs in a turn."""
         self.look()
         coordinator = self.server.coordinator
-        is_recent = self._asked_s is not None and coordinator.turn.mono_s - self._asked_s < EVERY_S - _SLACK_S
-        if is_recent or self._awaited:
+        view = (
+            coordinator.cluster.members.table.digest,
+            [peer.changed_ms for peer in coordinator.roster.peers.values()],
+            [trouble.kind for trouble in self.heard[coordinator.node.name].report.troubles],
+        )
+        if self._awaited or (coordinator.turn.mono_s < self._next_s and view == self._view):
             return
         members = coordinator.table.ring.nodes
         self.heard = {name: heard for name, heard in self.heard.items() if name in members}
         peers = [peer for peer in coordinator.roster.peers.values() if peer.is_up]
         silent, self._waiting = self._waiting, {peer.name for peer in peers}
         self._awaited, self._have = self._waiting - silent, trio.Event()
-        self._asked_s = coordinator.turn.mono_s
+        self._next_s, self._view = coordinator.turn.mono_s + EVERY_S - _SLACK_S, view
         speakers = self._speakers(peers, silent)
         for peer in peers:
             peer.use()

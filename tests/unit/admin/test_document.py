@@ -4,11 +4,14 @@ import json
 from pathlib import Path
 from typing import Any
 
+import pytest
 import trio
 
 from tests.unit.admin.observed import agree, make, observer_of
 from tests.unit.server.answers_subject import Subject
 from trio_dynomite.model import Level
+from trio_dynomite.testing import sim_admin
+from trio_dynomite.testing.sim_cluster import SimCluster
 
 SAMPLE = json.loads(Path(__file__).with_name("sample.json").read_text(encoding="utf-8"))
 
@@ -16,7 +19,7 @@ SAMPLE = json.loads(Path(__file__).with_name("sample.json").read_text(encoding="
 def document_of(subject: Subject) -> dict[str, Any]:
     """Made between two rounds of questions, which the peers here would not answer."""
     observer = observer_of(subject)
-    observer.reports._asked_s = subject.coordinator.turn.mono_s
+    observer.reports.turn = lambda act: observer.reports.look()
     return trio.run(observer.document)
 
 
@@ -100,3 +103,14 @@ def test_where_gives_the_position_and_replicas_of_a_key() -> None:
     (part,) = datacenter["ranges"]
     assert part["first"] <= 15880 <= part["last"]
     assert sorted(part["replicas"]) == ["n1", "n2", "n3"]
+
+
+@pytest.mark.usefixtures("few_slots")
+def test_reports_from_before_a_change_are_not_repeated():
+    cluster = SimCluster.started("a1 b1 c1")
+    observer = sim_admin.observer_of(cluster._node("a1"))
+    for listed, has_problems in [("a1 a2 b1 c1", True), ("a1 b1 c1", False)]:
+        cluster.edit(listed)
+        cluster.reload("a1 b1")
+        cluster.wait(0.2)
+        assert bool(sim_admin.run(cluster._node("a1"), observer.document, 5)["problems"]) is has_problems

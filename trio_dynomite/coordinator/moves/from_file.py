@@ -140,7 +140,7 @@ class FromFile:
             return
         self._next_s = roster.turn.mono_s + _ASK_S
         if self._has_rival_ring():
-            self.proposals.add(Proposal(partial(replace, follows_files=True), id, needs_planner=False))
+            self.proposals.add(Proposal(partial(replace, follows_files=True), needs_planner=False))
         elif self.is_busy and roster.has_served and self.members.table.own.incarnation:
             self._is_asking = True
             self.proposals.ask_all(self._answered)

@@ -113,6 +113,11 @@ class Moves:
             return False
         return not any([one.tokens for one in cluster_map.shares if one.place == place])
 
+    def is_unneeded(self, name: str) -> bool:
+        """Whether a member is forgotten soon after it stops: neither a share nor a list keeps it."""
+        cluster_map = self.members.cluster_map
+        return self.members.table.has_seeds and cluster_map is not None and cluster_map.share(name) is None
+
     def follow(self) -> None:
         """Take up a new cluster map, or new members."""
         roster, known_map = self.roster, self.members.table.known_map
@@ -219,7 +224,7 @@ class Moves:
         self._accepted = known_map.vote.proposal
         if is_orphan or (self.is_steering and known_map.absent(self.members.table.known)):
             self._propose(cluster_map, self.proposals.updated(cluster_map))
-        elif idle := self._idle(cluster_map):
+        elif idle := self._idle():
             self._propose(cluster_map, self._forgetting(idle, self.proposals.updated(cluster_map)))
         elif self.is_steering:
             self._is_asking = True
@@ -271,13 +276,11 @@ class Moves:
         peer = self.roster.peers.get(name)
         return peer is not None and self.members.admission.is_down(peer)
 
-    def _idle(self, cluster_map: ClusterMap) -> list[str]:
-        """Return the members without a share that have been down for a while."""
-        if not self.members.table.has_seeds:
-            return []
+    def _idle(self) -> list[str]:
+        """Return the unneeded members that have been down for a while."""
         since_s = self.roster.turn.mono_s - _IDLE_DOWNS * self.roster.settings.down_after_s
         down = [peer for peer in self.roster.peers.values() if peer.liveness is Liveness.DOWN]
-        return [peer.name for peer in down if peer.since_s < since_s and cluster_map.share(peer.name) is None]
+        return [peer.name for peer in down if peer.since_s < since_s and self.is_unneeded(peer.name)]
 
     def _forgetting(self, names: list[str], cluster_map: ClusterMap) -> ClusterMap:
         """Forget members by the cluster map: an outdated node would forget one that has got slots since."""

@@ -39,7 +39,7 @@ class Proposal:
 
     edit: Callable[[ClusterMap], ClusterMap]
     """Raises MapError."""
-    done: Callable[[str], object]
+    done: Callable[[str], object] = lambda refusal: None
     """Called with the reason why it has failed, or with "" when the cluster map has it."""
     adopts: bool = False
     """It may hand over a ring with configured tokens."""

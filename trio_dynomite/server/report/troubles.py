@@ -239,7 +239,7 @@ def _of_moves(coordinator: Coordinator) -> Iterator[Trouble]:
         yield Trouble("tokens_pending" if moves.from_file.is_waiting else "move_stuck", reason=reason)
     if moves.is_steering and cluster_map is not None:
         leaving = sum([one.is_leaving for one in cluster_map.shares])
-        slots = sum([len(one.slots) for one in cluster_map.moves()])
+        slots = len(set[int]().union(*[one.slots for one in cluster_map.moves()]))
         copying = f"slots to move: {slots:,}" if slots else "the last steps are under way"
         yield Trouble("slots_moving", reason=f"{copying}; nodes that leave: {leaving}")
     elif others := ", ".join(moves.from_file.with_other_list):
