@@ -98,6 +98,7 @@ async def remove_deleted(source: Running, replacer: Replacer, has_gap: Callable[
                 values = await source.read_now(source.servers[0], database, unseen)
                 await source.check_runs(source.servers)
                 # Those that exist are new, or have moved: their change is yet to come.
-                replacer.present |= {name_of(database, key): None for key in unseen if values[key]}
+                for key in filter(values.get, unseen):
+                    replacer.present.setdefault(name_of(database, key), None)  # --replace has left a digest
                 await replacer.replace(database, {key: None for key in unseen if not values[key]})
     ledger.begin_scan()

@@ -4,6 +4,7 @@ from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import closing
 from pathlib import Path
 from typing import Any
+from unittest.mock import AsyncMock
 
 import pytest
 import trio
@@ -18,6 +19,7 @@ from trio_dynomite.cli.migration.following import Following
 from trio_dynomite.cli.migration.ledger import Ledger
 from trio_dynomite.cli.migration.record import Record
 from trio_dynomite.cli.migration.replacing import Replacer
+from trio_dynomite.cli.migration.resuming import remove_deleted
 from trio_dynomite.cli.migration.scan import Running
 from trio_dynomite.cli.migration.server import GapError, Server, SourceError
 from trio_dynomite.cli.migration.target import Target
@@ -259,3 +261,23 @@ def test_events_are_in_step_only_if_no_change_can_be_under_way(
         return Watcher(shared, [subscriber], **{"copied_s": 0} | state).behind[0]
 
     assert bool(trio.run(behind, clock=MockClock())) == is_behind
+
+
+def test_a_rehearsed_key_that_the_source_creates_again_during_the_copy_is_replaced(tmp_path: Path) -> None:
+    values = {b"k": entry("SET k new")}
+    source = AsyncMock(servers=[None], read_now=AsyncMock(return_value=values))
+
+    async def copy(ledger: Ledger) -> None:
+        async with trio.open_nursery() as nursery:
+            target = OneKey(Options(seeds=(("host", 1),)), nursery, print)
+            target.held, ledger.record.source = entry("SET k old"), 1
+            ledger.record.put(0, b"k", whole_digest(target.held))
+            replacer = Replacer(target, ledger, print, starts_over=True)
+            await replacer.note_present_keys()
+            await remove_deleted(source, replacer, lambda key: True)
+            replacer.end_comparison()
+            await replacer.replace(0, values)
+        assert (target.has_written, replacer.conflicts, replacer.overwritten) == (True, {}, {})
+
+    with closing(Ledger(Record.at(tmp_path / "record"))) as ledger:
+        trio.run(copy, ledger)
