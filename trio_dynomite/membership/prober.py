@@ -130,6 +130,14 @@ class Prober:
         ):
             self.probe, self.next_s = None, now_s
 
+    def hurry(self, name: str, now_s: float) -> None:
+        """Probe a member now, or after the probe that still waits for its answer."""
+        if self.probe is None or self.probe.is_answered:
+            self.probe = None
+        elif self.probe.name == name:
+            return
+        self.urgent[name], self.next_s = None, now_s
+
     # Time
 
     def tick(self, now_s: float) -> str | None:

@@ -43,6 +43,7 @@ class Supervisor:
         """Connect, again and again, until cancelled, or the peer is none any more."""
         with self._whole:
             while True:
+                self.wake = trio.Event()
                 with trio.CancelScope() as self.scope:
                     await self._once()
                 await self._pause()
@@ -67,6 +68,8 @@ class Supervisor:
             self._turn(
                 lambda: self.cluster.detector.connect_failed(self.peer, "connecting timed out", refused=False)
             )
+            if self.wake.is_set():  # the peer has called meanwhile, so the cut is over
+                self._backoff_s = BACKOFF_FIRST_S
             return
         except OSError as error:
             reason, refused = error.strerror or str(error), isinstance(error, ConnectionRefusedError)

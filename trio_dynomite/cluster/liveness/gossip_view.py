@@ -6,7 +6,13 @@ stays in limbo longer, since only the connection has a problem. A peer that anno
 immediately. A peer that announces another address is connected to there.
 
 For a peer that sleeps (`neighbours.py`), gossip replaces the heartbeats: it brings the peer's state, and news
-of its death makes this node call it. So only a peer that gossip hears may sleep.
+of its silence makes this node call it. So only a peer that gossip hears may sleep. All nodes give up a silent
+peer at about the same time, whether it sleeps or not:
+
+1. A neighbour that misses its heartbeat probes it immediately, so the suspicion does not wait for chance.
+2. The silence of a sleeping peer counts from before that suspicion, and not from the call. It holds no lease
+   of this node, so an early verdict breaks no promise.
+3. A rumour alone makes no peer down: it has `FRESH` of `down_after_s` to answer this node's own call.
 """
 
 from __future__ import annotations
@@ -30,6 +36,8 @@ SPARED = 3
 """How many `down_after_s` a peer stays in limbo if it answers datagrams but not on its link."""
 FRESH = 0.5
 """The part of `down_after_s` for which an answer to a datagram shows that a peer is alive."""
+_UNSUSPECTED = 2
+"""For how many intervals of gossip a peer is silent before it is suspected: until a probe, and during it."""
 
 
 class NoGossip:
@@ -56,7 +64,7 @@ class NoGossip:
         """Ping a silent peer, so that its answer is known before it could be declared down."""
 
     def keep_step(self) -> None:
-        """Probe now, because this node sends heartbeats anyway."""
+        """Probe, and call suspects, because this node sends heartbeats anyway."""
 
     def refused(self, peer: Peer) -> None:
         """Tell the nodes for which a peer sleeps that nothing listens at its port any more."""
@@ -74,6 +82,8 @@ class GossipView(NoGossip):
     is_name_taken: bool = False
     _announced: dict[str, tuple[str, int]] = field(factory=dict)
     """New addresses that connected peers have announced."""
+    _silent_s: dict[str, float] = field(factory=dict)
+    """Since when the suspects are silent that this node has yet to call."""
 
     def __attrs_post_init__(self) -> None:
         self.gossip.prober.is_heard = self._is_heard
@@ -141,14 +151,36 @@ class GossipView(NoGossip):
         silent_s = self.roster.turn.mono_s - heard_s
         if peer.liveness is not Liveness.DOWN and silent_s > FRESH * self.roster.settings.down_after_s:
             self.gossip.check(peer.name)
+        if self._is_missed(peer):
+            self.gossip.prober.hurry(peer.name, self.roster.turn.mono_s)
         known = self.gossip.table.get(peer.name)
         if known is None or not known.incarnation:
             tokens = self.members[peer.name].tokens  # a cluster map's tokens may not fit a datagram
             self.gossip.add(Member.of(evolve(peer.node, tokens=tokens), 0), self.roster.turn.mono_s)
 
+    def _is_missed(self, peer: Peer) -> bool:
+        """Whether a neighbour's heartbeat is overdue, and the nodes for which it sleeps cannot know that."""
+        if not (peer.is_neighbour and peer.is_open) or self._is_heard(peer.name) or self._is_busy(peer.name):
+            return False
+        return len(self.roster.neighbours.chosen) < len(self.roster.peers) and self.watches(peer)
+
     def keep_step(self) -> None:
-        """Probe now, so that this node and the probed one need not wake up again soon."""
+        """Probe now, so that this node and the probed one need not wake up again soon; and call suspects."""
         self.gossip.prober.start_early(self.roster.turn.mono_s)
+        self._call_suspects()
+
+    def _call_suspects(self) -> None:
+        """Call suspects as late as possible: most refute, and calls of all nodes would burden a slow one."""
+        roster = self.roster
+        earliest_s = roster.turn.mono_s - (1 - FRESH) * roster.settings.down_after_s
+        for name, silent_s in list(self._silent_s.items()):
+            peer = roster.peers.get(name)
+            if peer is None or peer.is_neighbour or not peer.is_presumed:
+                del self._silent_s[name]
+            elif (since_s := max(silent_s, peer.busy_s, earliest_s)) == earliest_s or not peer.is_asleep:
+                del self._silent_s[name]
+                roster.neighbours.wake(peer)
+                peer.since_s = min(peer.since_s, since_s)
 
     def refused(self, peer: Peer) -> None:
         """Spread the peer's death. Until probes found it, others would send cluster clients there."""
@@ -168,6 +200,11 @@ class GossipView(NoGossip):
             # Without an incarnation, it is no announcement, but what some node once knew.
             if peer is not None and member.status is Status.ALIVE and member.incarnation:
                 self._move(peer, member.host, member.peer_port)
+            if member.status is Status.ALIVE:
+                self._silent_s.pop(member.name, None)
+            else:
+                unsuspected_s = _UNSUSPECTED * self.gossip.settings.interval_s
+                self._silent_s.setdefault(member.name, self.roster.turn.mono_s - unsuspected_s)
             if peer is not None and peer.is_asleep:
                 self._follow(peer, member)
 

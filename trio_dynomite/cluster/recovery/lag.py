@@ -5,7 +5,8 @@ reports `Condition.COPIES` instead, and is primary only if no replica in sync is
 quorums. No promise depends on this: a wrong guess costs a handover and its return.
 
 The node decides when it hears from a peer again, before it answers. Until then, it cannot tell whether the
-others have gone on without it, or have stopped.
+others have gone on without it, or have stopped. That peer may share no range with it: it would send its
+requests to a primary that has no majority yet.
 """
 
 from __future__ import annotations
@@ -30,6 +31,8 @@ class Lag:
     roster: Roster
     _woke_s: float = -inf
     """When this node last went on after a pause."""
+    _returned_s: float = -inf
+    """When it last began to lag."""
 
     def note_lapse(self, lapse_s: float) -> None:
         """Note a time without turns. Even an idle node has four in `down_after_s`."""
@@ -43,29 +46,54 @@ class Lag:
             own.state is report.state is NodeState.NORMAL and report.ring_digest == own.ring.digest
         )
         if do_both_serve and self._is_silent(peer) and self._was_away(peer):
+            if not own.data.is_lagging:  # the network is back, so no call should wait for its back-off
+                self._returned_s = self.roster.turn.mono_s
+                for other in list(self.roster.awake):
+                    self.roster.on_called(other)
             own.data = own.data.returned()
             self.roster.set_handicap(own.handicap, is_copying=True)
 
     def tick(self) -> None:
-        """Stop lagging when the serving neighbours of this datacenter are read, and at least one is."""
+        """Stop lagging when the serving neighbours of this datacenter are read, and a replica is."""
         own = self.roster.own
         if own.data.is_lagging:
             near = [peer for peer in self.roster.awake if peer.is_neighbour and not self.roster.is_far(peer)]
-            has_read = any([peer.synced for peer in near]) and not any([peer.needs_sync for peer in near])
-            if has_read or not near:
+            replicas = self._replicas()
+            has_read = any([peer.synced for peer in replicas]) and not any([peer.needs_sync for peer in near])
+            if (has_read and not any(map(self._is_awaited, near))) or not replicas:
                 own.data = own.data.caught_up()
+
+    def _is_awaited(self, peer: Peer) -> bool:
+        """Whether a peer may be about to connect. Until then, its requests could not follow a handover."""
+        if peer.was_refused or self.roster.turn.mono_s - self._returned_s > self.roster.settings.down_after_s:
+            return False
+        return not peer.is_open or peer.pinged_s < self._returned_s
+
+    def _groups(self) -> list[tuple[str, ...]]:
+        """The replicas of each of this node's ranges, in its datacenter."""
+        return [names for names in self.roster.local_groups() if self.roster.node.name in names]
+
+    def _replicas(self) -> list[Peer]:
+        """The peers among them."""
+        names = {name for group in self._groups() for name in group}
+        return [peer for peer in self.roster.awake if peer.name in names]
 
     def _was_away(self, peer: Peer) -> bool:
         """Whether most replicas of a range that this node shares with `peer` have been silent.
 
-        Half are enough if this node was paused meanwhile."""
-        roster, was_paused = self.roster, self._woke_s > peer.leased_s
-        for names in roster.local_groups():
-            if roster.node.name in names and peer.name in names:
-                silent = sum([self._is_silent(roster.peers[name]) for name in names if name in roster.peers])
-                if 2 * silent + was_paused > len(names):
-                    return True
-        return False
+        Half are enough if this node was paused meanwhile. If they share none, that must hold for all ranges,
+        and not for a long script, during which nobody takes over."""
+        roster, groups = self.roster, self._groups()
+        if shared := [names for names in groups if peer.name in names]:
+            return any([self._are_silent(names, was_paused=self._woke_s > peer.leased_s) for names in shared])
+        if roster.is_far(peer) or roster.turn.mono_s - roster.busy.busy_s < roster.settings.down_after_s:
+            return False
+        return bool(groups) and all([self._are_silent(names, was_paused=False) for names in groups])
+
+    def _are_silent(self, names: tuple[str, ...], *, was_paused: bool) -> bool:
+        peers = self.roster.peers
+        silent = sum([self._is_silent(peers[name]) for name in names if name in peers])
+        return 2 * silent + was_paused > len(names)
 
     def _is_silent(self, peer: Peer) -> bool:
         """Whether a peer has not answered for so long that it may have replaced this node.
