@@ -158,3 +158,19 @@ def test_the_only_replica_of_a_part_takes_no_old_copies_when_it_restarts_empty()
     restart(cluster, "a1")
 
     assert_only_deleted(cluster, *LOW)
+
+
+def test_script_lists_a_hash_tag_while_its_node_has_the_copy_of_a_lock_in_the_other_part() -> None:
+    """A sync brings such a copy, and only anti-entropy its end."""
+    settings = {"cluster.partitioner": "murmur", **tokens(SIX, TOKEN)}
+    cluster = SimCluster.started(SIX, storage="disk", settings=settings)
+    low, high = f"{{{LOW[0]}}}", f"{{{HIGH[0]}}}"
+    cluster.kill(primary := cluster.replicas("a1", low)[0])
+    cluster.wait(2)
+    cluster.after(0.1, lambda: cluster.start(primary))
+    for _ in range(50):
+        cluster.connect("a2").send("MULTI", f"SET {low} v", f"SET {high} v", "EXEC")
+        cluster.wait(0.02)
+    cluster.wait(1)
+
+    assert cluster.ask("a1", ["EVAL", "return redis.call('KEYS', KEYS[1] .. '*')", "1", low]) == [low]

@@ -60,8 +60,9 @@ def why_incomplete(surveyor: Surveyor, key: bytes | None) -> str | None:
     if reach is not None and surveyor.router.executor.replica_set is None:
         reach.failure = LISTS + _ANY_KEY  # without a replica set, no replica would confirm its reply
         return _SPREAD
-    slots = (0, SLOTS - 1) if key is None else (surveyor.store.slot_of(key),) * 2
-    if participant and (locked := participant.recalls.between(*slots)):
+    partitioner = surveyor.table.ring.partitioner
+    stretch = (0, partitioner.ring_size - 1) if key is None else (partitioner.position(key),) * 2
+    if participant and (locked := surveyor.locked(*stretch)):
         participant.recalls.recall_some(locked)
     elif (
         key is not None

@@ -65,6 +65,14 @@ class Surveyor:
         """Begin one step of SCAN."""
         return Scanner(self.store, self.windows, self.table.ring.partitioner, asked)
 
+    def locked(self, first: int, last: int) -> list[bytes]:
+        """Return the locked keys of a stretch.
+
+        A divided slot also has copies of the locks in its other parts, which no recall ends here."""
+        slots, position = _slots(self, first, last), self.table.ring.partitioner.position
+        keys = self.participant.recalls.between(slots[0], slots[-1]) if self.participant else []
+        return [key for key in keys if first <= position(key) <= last] if _edges(self, slots) else keys
+
 
 def perform(surveyor: Surveyor, survey: Survey, answer: Answer) -> None:
     """Survey a stretch. The answer None means that this node cannot do it now."""
@@ -97,11 +105,11 @@ def _list_as_primary(surveyor: Surveyor, survey: Survey, answer: Answer) -> None
 
 def _recall_first(surveyor: Surveyor, survey: Survey, answer: Answer) -> None:
     """Survey a stretch, when it has the effects of the transactions on its locked keys."""
-    participant, slots = surveyor.participant, _slots(surveyor, survey.first, survey.last)
+    participant = surveyor.participant
     if (
         participant
         and not isinstance(survey, Flush)
-        and (locked := participant.recalls.between(slots[0], slots[-1]))
+        and (locked := surveyor.locked(survey.first, survey.last))
     ):
         participant.recalls.recall_many(
             locked, lambda: _perform(surveyor, survey, answer), lambda: answer(None), only_changed=True
