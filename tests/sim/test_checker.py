@@ -77,3 +77,18 @@ def test_errors_and_stalls_are_recorded_for_the_fault_that_caused_them():
 
 def test_each_of_several_problems_of_one_kind_can_be_expected():
     check("kill a1 b1; wait 3; expect-problem c1 node_down a1; expect-problem c1 node_down b1; end")
+
+
+def test_backup_of_another_datacenter_may_bring_lost_writes_back():
+    steps = "backup old; write a1; settle; backup new; stop; restore old; settle; stop x1; restore new x1"
+
+    check(steps.replace("write a1", "write a1; write x1"), nodes="a1 x1", has_limits=True)
+    with pytest.raises(ImpossibleStepError, match="put all nodes back together"):
+        check(steps, nodes="a1 x1", has_limits=True)
+
+
+def test_deleted_node_that_may_have_the_last_copy_may_wait_for_an_operator():
+    steps = "backup old; write; stop; edit a1 b1; restore old b1"
+
+    assert check(steps, has_limits=True).waits_for
+    assert not check(f"{steps}; start; wait 5; accept-loss a1", has_limits=True).waits_for

@@ -17,6 +17,7 @@ from trio_dynomite.testing.machine import Storage
 from trio_dynomite.testing.sim_cluster import datacenter_of, rack_of
 from trio_dynomite.testing.stories.checker import Outcome, begin
 from trio_dynomite.testing.stories.clients import DIVIDING_TOKENS
+from trio_dynomite.testing.stories.limits import put_back_s
 from trio_dynomite.testing.stories.stage import Stage
 from trio_dynomite.testing.stories.story import ImpossibleStepError, Story
 
@@ -248,8 +249,9 @@ class _Author:
         yield from self._end(replicas if are_wiped else stage.members)
         yield f"wipe {' '.join(replicas)}" if are_wiped else f"restore {older}"
         name = rng.choice(replicas)
-        for steps in ([f"stop {name}", f"restore {newer} {name}"], [f"kill {name}"]):
-            yield from ("settle", f"try-write {name}", f"delete-beside {name}", "wait 4", *steps)
+        work = ("settle", f"try-write {name}", f"delete-beside {name}")
+        yield from (*work, "wait 4", f"stop {name}", f"restore {newer} {name}")
+        yield from (*work, f"wait {put_back_s(stage.members)}", f"kill {name}")
 
     def _drain(self) -> Steps:
         yield f"drain {(name := self._one(self.stage.serving))}"

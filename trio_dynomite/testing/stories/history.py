@@ -7,7 +7,7 @@ once the cluster has settled.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from itertools import count
 from math import inf
 
@@ -80,6 +80,14 @@ class Copy:
     taken: float
     writes: Mapping[Write, int]
     """Those that its node had not lost, with their `copies` at that time."""
+    far: Collection[Write] = ()
+    """Those of other datacenters that it may have. No quorum has waited for it there."""
+
+    @property
+    def has_lost_writes(self) -> bool:
+        """Whether the cluster has gone on without some of them."""
+        far = [one.is_gone and one.known < inf for one in self.far]
+        return any([one.is_given_up for one in self.writes]) or any(far)
 
 
 @define(eq=False)
@@ -129,7 +137,9 @@ class History:
     def copy(self, node: str, *, is_behind: bool = False) -> Copy:
         """What a node has now. If it `is_behind`, it may lack the writes since the cluster has settled."""
         kept = [one for one in self._writes(node) if one.survives and node not in one.lost_by]
-        return Copy(self.tick(), {one: one.copies for one in kept if not is_behind or _is_everywhere(one)})
+        writes = {one: one.copies for one in kept if not is_behind or _is_everywhere(one)}
+        far = [register for register in self.registers if register.datacenter != datacenter_of(node)]
+        return Copy(self.tick(), writes, [one for at in far for one in at.writes if not one.is_gone])
 
     def restore(self, node: str, copy: Copy | None) -> None:
         """Note that a node has only what a copy has, or nothing."""
@@ -140,6 +150,8 @@ class History:
             else:
                 write.lost_by[node] = copy is None
             write.is_gone &= copy is None or copy.taken < write.sent
+        for write in copy.far if copy else ():
+            write.is_gone = False
 
     def take_back(self, copies: list[Copy]) -> None:
         """Note that the cluster begins anew from these copies, so that what they have counts again."""

@@ -10,6 +10,13 @@ MEETING_S = 1.0
 """Time enough for two nodes that reach each other to connect."""
 
 
+def put_back_s(members: list[str]) -> int:
+    """How long a copy that was put back must not be loaded again: two rounds of tombstone collection.
+
+    The GC horizon of the first can be too old to apply to that copy ("Copies are put back one at a time")."""
+    return 3 * len(members)
+
+
 @define(eq=False, repr=False)
 class Strangers:
     """The new or wiped nodes that have not met an older one. To them, a start looks like a new cluster.

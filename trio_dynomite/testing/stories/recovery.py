@@ -33,7 +33,8 @@ def settle(stage: Stage) -> None:
     end_s, rebalance_s = stage.cluster.now_s + RECOVERY_S, stage.cluster.now_s + _RESTART_S
     while reason := _why_not_recovered(stage):
         if stage.cluster.now_s > end_s:
-            raise OperatorNeededError(reason) if _may_wait(stage) else BrokenPromiseError("stuck", reason)
+            may_wait = _may_lack_moved_slots(stage) or _awaits_deleted_node(stage)
+            raise OperatorNeededError(reason) if may_wait else BrokenPromiseError("stuck", reason)
         stage.wait(_LOOK_S)
         if (
             stage.cluster.now_s > rebalance_s
@@ -111,13 +112,21 @@ def _why_other_members(stage: Stage, status: dict[str, list[dict[str, object]]])
     return "" if known == members else f"the members are {members}, but status lists {known}"
 
 
-def _may_wait(stage: Stage) -> bool:
+def _may_lack_moved_slots(stage: Stage) -> bool:
     """Whether slots may have moved between the copies that are left, so that none has them."""
     for datacenter in set(map(datacenter_of, stage.members)):
         racks = {rack_of(name) for name in stage.settled_members if datacenter_of(name) == datacenter}
         if racks and racks <= set(map(rack_of, stage.lost)) and stage.changes > stage.settled_changes:
             return True
     return False
+
+
+def _awaits_deleted_node(stage: Stage) -> bool:
+    """Whether a deleted node may have the last copy of a write, and `status` asks for a decision."""
+    lost = set(map(rack_of, stage.lost))
+    quorums = [stage.racks_of(datacenter_of(name)) for name in stage.lost if name not in stage.members]
+    may_be_last = any([len(racks & lost) >= quorum for racks, quorum in quorums])
+    return may_be_last and "replicas_deleted" in stage.cluster.problems(stage.members[0])
 
 
 def _note_settled(stage: Stage) -> None:

@@ -81,7 +81,7 @@ def restore(stage: Stage, label: Label, *names: Node) -> None:
     copies = [made[name].copy for name in chosen]
     if set(chosen) >= set(stage.members) and not stage.cluster.running:
         stage.history.take_back(copies)
-    elif any([write.is_given_up for copy in copies for write in copy.writes]):
+    elif any([copy.has_lost_writes for copy in copies]):
         stage.require_within_limits(_can_be_put_back(stage, made[chosen[0]]), "put all nodes back together")
         stage.require_within_limits(len(chosen) == 1, "put all nodes back together")
         if stage.story.has_limits:
