@@ -3,6 +3,7 @@
 Where nodes have no other timeouts, a stop that ends has waited for nothing longer than `timeouts.stop`.
 """
 
+import os
 import random
 import re
 import signal
@@ -119,6 +120,23 @@ def test_last_node_of_frozen_cluster_reports_unsent_writes(
         assert node.stop(signal.SIGINT) == 1, node.log_text()[-3000:]
     assert "stop.unsent peers=node2,node3" in node.log_text()
     assert "Traceback" not in node.log_text()
+
+
+def test_no_client_waits_for_the_last_snapshot(make_cluster: MakeCluster, tmp_path: Path) -> None:
+    storage = {"snapshot_every": "1h", "path": str(tmp_path)}
+    timeouts = {**NO_TIMEOUTS["timeouts"], "stop": 0}  # it has no time to dismiss its clients
+    (node,) = make_cluster({"dc1": [1]}, sections={"storage": storage, "timeouts": timeouts})
+    node.command("SAVE")
+    os.mkfifo(tmp_path / node.name / "snapshot.tmp")  # nobody reads it, so the next snapshot never ends
+    with socket.create_connection((HOST, node.port), PATIENCE_S) as connection:
+        connection.sendall(b"PING\r\nBLPOP jobs 0\r\n")
+        assert connection.recv(99) == b"+PONG\r\n"
+        node.send_signal(signal.SIGTERM)
+        assert connection.recv(99) == b""
+    for port in (node.port, node.shard_port):
+        with pytest.raises(ConnectionRefusedError):
+            socket.create_connection((HOST, port))
+    assert node.stop(signal.SIGKILL) == -signal.SIGKILL, "it was still saving"
 
 
 def test_every_request_that_has_run_gets_its_reply(make_cluster: MakeCluster) -> None:

@@ -142,7 +142,7 @@ class NodeProcess:
         self.hub, raw.coordinator.read_mono_s = make_hub(raw, self._on_error), time.monotonic
         self.alarm = Alarm(self.hub)
         raw.ticker.set_alarm = self.alarm.set
-        self.snapshots = store_factory.make_snapshotter(settings, coordinator, self.hub.turn)
+        self.snapshots = store_factory.make_snapshotter(settings, coordinator, self._turn)
         if self.snapshots is not None:
             coordinator.cluster.unsaved.save = self.snapshots.want
         self.storage = self._make_storage()
@@ -230,7 +230,8 @@ class NodeProcess:
         self.services.nursery.start_soon(_end_as_second, reason)
 
     def _turn(self, act: Callable[[], None]) -> None:
-        self.hub.turn(act)
+        if not self.hub.is_closed:  # as during the last snapshot, which may have a SAVE to answer
+            self.hub.turn(act)
 
     # Tasks
 
@@ -256,6 +257,7 @@ class NodeProcess:
                 if "ticker" in self.services.names:  # otherwise it still waits for its storage server
                     await self._drain()
                 nursery.cancel_scope.cancel()
+            self.hub.close()  # no turn runs any more, so whoever is still connected would wait in vain
             # Before the node has begun, only the loaded snapshot shows whether writes are missing.
             if self.snapshots is not None and self.coordinator.own.state is not NodeState.INIT:
                 await self.snapshots.last()
