@@ -15,7 +15,7 @@ from trio_dynomite.client.commands import Command
 from trio_dynomite.client.directory import Directory, Node
 from trio_dynomite.client.errors import ConnectionError, OutcomeUnknown
 from trio_dynomite.client.options import Options
-from trio_dynomite.client.refusals import is_refusal
+from trio_dynomite.client.refusals import OF_A_CUT, is_refusal
 from trio_dynomite.client.wire import pack
 
 T = TypeVar("T")
@@ -72,6 +72,9 @@ class Owner(Protocol):
 
     def again(self, call: Call, link: Link, refusal: str) -> bool:
         """Send a call again that a node has refused. Returns False if the caller must get the error."""
+
+    def refresh_soon(self, now: float) -> None:
+        """Have the topology asked for again soon."""
 
     def drop(self, link: Link) -> None:
         """Close a private connection."""
@@ -402,6 +405,8 @@ class Link:
                     bucket = int((now - call.started) * 1e6).bit_length()
                 buckets[bucket] += 1
                 if kind is hiredis.ReplyError:
+                    if str(reply).startswith(OF_A_CUT):  # also if the call is not sent again, like a script
+                        self.owner.refresh_soon(now)
                     call.refused(self, reply)
                 else:
                     call.done(reply)

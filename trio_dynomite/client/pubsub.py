@@ -242,6 +242,7 @@ class AsyncSubscription(Generic[S]):
     def _lost(self, reason: str) -> None:
         """Connect to another node after a pause."""
         self._link = None
+        self._core.refresh_soon(self._core.now)  # a node that is cut off sends its subscribers away
         self._is_moved = True
         self._missing = {(kind, name) for kind, names in self._names.items() for name in names}
         self._core.at(self._core.now + _PAUSE_S, lambda: None if self._link else self._open())

@@ -9,6 +9,8 @@ from trio_dynomite.client.topology import Topology
 REDIRECTION = re.compile(r"(?P<word>MOVED|ASK) (?P<slot>\d+) (?P<host>\S*):(?P<port>\d+)")
 OF_ONE_NODE = frozenset(["NOREPLICAS", "TIMEOUT"])
 """Errors of one node's view. Each other node is asked once, and then the caller gets the error."""
+OF_A_CUT = (*OF_ONE_NODE, "UNKNOWN")
+"""Errors of a node that may be cut off from the majority."""
 SKIPPED = re.compile(r"(EXECABORT Transaction discarded because of: )?SKIPPED an earlier write of this ")
 """A push was sent behind a failed write. On a shared connection, that may be another caller's."""
 _DEMOTED = "UNBLOCKED force unblock from blocking operation"

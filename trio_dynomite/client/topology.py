@@ -142,8 +142,10 @@ def locations_in(info: str) -> dict[str, Location]:
 
 
 def is_cut_off(info: str) -> bool:
-    """Whether the node with this reply to INFO dynomite takes most of its datacenter for down."""
+    """Whether the node with this reply to INFO dynomite says so, or takes most of its datacenter for down."""
     members = list(_members(info).values())
+    if members and members[0].get("is_cut_off") == "1":
+        return True
     near = [one.get("liveness") for one in members if one.get("datacenter") == members[0].get("datacenter")]
     return 2 * near.count("down") > len(near)
 

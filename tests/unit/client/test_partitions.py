@@ -3,6 +3,7 @@
 import pytest
 
 from trio_dynomite.client import simulated
+from trio_dynomite.client.errors import ResponseError
 from trio_dynomite.client.sync import Dynomite
 from trio_dynomite.client.testing import FakeCluster
 from trio_dynomite.testing.layouts import layout
@@ -33,6 +34,25 @@ def test_client_leaves_its_nearest_node_when_that_is_cut_off(
                 lambda: set(db._core.directory.topology.nodes) == others, "the client follows the majority"
             )
             assert all([db.set(f"k{number}", "v") for number in range(10)])
+
+
+@pytest.mark.slow
+def test_client_that_only_runs_scripts_leaves_a_cut_off_node() -> None:
+    with (
+        FakeCluster() as cluster,
+        Dynomite.from_url(cluster.url, level="DC_QUORUM", refresh=3600, timeout=60) as db,
+    ):
+
+        def all_work() -> bool:
+            try:
+                return all([db.eval("return redis.call('incr', KEYS[1])", 1, f"k{at}") for at in range(10)])
+            except ResponseError:
+                return False
+
+        assert all_work()
+        wait_until(lambda: db._core.refresh_s > db._core.now + 60, "the client has no more questions")
+        cut_off(cluster, "node1")
+        wait_until(all_work, "the client follows the majority")
 
 
 @pytest.mark.slow
