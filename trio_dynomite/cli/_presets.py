@@ -24,7 +24,7 @@ _ON_DISK = """
 [consistency] # reply when a majority of the racks has answered
 read = "DC_QUORUM"
 write = "DC_QUORUM"
-
+{closing}
 [storage]
 engine = "rocksdb" # on disk; needs the package rocksdict
 path = {path} # relative to the working directory; each node has its own directory in it
@@ -32,6 +32,7 @@ path = {path} # relative to the working directory; each node has its own directo
 [rocksdb]
 durability = "always" # sync before the reply; "everysec" is faster, but a power failure can lose a second
 """
+_CLOSING = "close_on_unknown = true # workers survive a lost connection, but may exit on the error UNKNOWN\n"
 _BACKUPS = """\
 backup_every = "1d" # at midnight in UTC; each node keeps its newest two
 backup_path = {path} # copy them to another machine, too
@@ -73,7 +74,8 @@ def text(setup: Setup) -> str:
         parts.append("seeds = [] # lets nodes join and leave later\n")
     if setup.purpose == QUEUE and 1 < setup.nodes <= COPIES:
         parts.append('primaries = "one rack" # one node runs all scripts and transactions, which is faster\n')
-    parts.append(_IN_MEMORY if setup.purpose == CACHE else _ON_DISK.format(path=_quoted(setup.data)))
+    on_disk = _ON_DISK.format(path=_quoted(setup.data), closing=_CLOSING if setup.purpose == QUEUE else "")
+    parts.append(_IN_MEMORY if setup.purpose == CACHE else on_disk)
     if setup.purpose == DATABASE:
         parts.append(_BACKUPS.format(path=_quoted(setup.backups)))
     if setup.password is not None:

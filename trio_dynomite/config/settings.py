@@ -72,6 +72,8 @@ class Consistency:
 
     read: Level = Level.DC_ONE
     write: Level = Level.DC_ONE
+    close_on_unknown: bool = False
+    """Whether a connection is closed in place of the error UNKNOWN, as at a failover of Redis."""
 
 
 @frozen(kw_only=True)

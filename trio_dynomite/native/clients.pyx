@@ -107,6 +107,7 @@ cdef class Division:
         cdef const uint8_t* reply = NULL
         cdef size_t size = 0, at = 0
         cdef int part
+        cdef Py_ssize_t known = len(errors)
         for part in range(len(self.lists)):
             replies = <PackedList>self.lists[part]
             data[part] = Packed(replies.buffer.data, replies.buffer.data + replies.buffer.size)
@@ -121,6 +122,10 @@ cdef class Division:
                 self._note_error(self.order.data[at], reply, size)
             client.add_reply(reply, size)
             at += 1
+        if len(errors) > known and any(map(is_failure, errors[known:])):
+            written, client.is_free = as_bytes(&client.out), False
+            client.clear()
+            client.session.send_failures(written)
         return 0
 
     cdef int _note_error(self, int part, const uint8_t* reply, size_t size) except -1:

@@ -140,6 +140,7 @@ class Listeners:
         server.shares.look()  # so that no earlier share counts for this connection
         session = server.open_session(pipe, address, endpoint(channel.sock.getsockname()))
         session.is_at_shard_port, session.is_secure = of_shard, pipe is not channel
+        session.follow_majority()
         open_client(self.hub, session, pipe, channel)
         server.refuse_if_too_many(pipe, _TOO_MANY)
 

@@ -31,6 +31,7 @@ from trio_dynomite.server.answers.client import listing
 from trio_dynomite.server.answers.config import reload
 from trio_dynomite.server.answers.info.command import info_for_script
 from trio_dynomite.server.answers.table import ANSWERS
+from trio_dynomite.server.leaving import Leaving
 from trio_dynomite.server.lua import recall_libraries
 from trio_dynomite.server.native import native_server
 from trio_dynomite.server.sentinel.port import SentinelPort
@@ -61,6 +62,7 @@ class RawNode:
 
     def __attrs_post_init__(self) -> None:
         self.sentinel_port = SentinelPort(self.server)
+        self.server.majority.on_look.append(Leaving(self.server).look)
         self.ticker = Ticker(self._tick, lambda: self.server.due_s, self._beat, self._beat_due_s, _ignore)
         self.ticker.on_late = self.coordinator.was_late
         self.coordinator.failover.on_state = self._on_state

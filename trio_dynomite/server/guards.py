@@ -10,12 +10,16 @@ from typing import TYPE_CHECKING
 from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.commands.table import find
 from trio_dynomite.coordinator.requests.announcements import depends, of_requests
-from trio_dynomite.errors import TooMuchInputError
+from trio_dynomite.data.databases import name_of
+from trio_dynomite.errors import CommandError, TooMuchInputError
+from trio_dynomite.model import Level
 from trio_dynomite.protocol.replies import QUEUED, error
-from trio_dynomite.server.modes import GATED, MONITORING, MULTI, SUBSCRIBED
+from trio_dynomite.server.answers.cluster.shards import as_primary
+from trio_dynomite.server.modes import GATED, MONITORING, MULTI, REDIRECTED, SUBSCRIBED
 from trio_dynomite.server.permission import must_log_in
 from trio_dynomite.server.tracking import end_caching
 from trio_dynomite.server.transaction import AT_ONCE, database_after, discard
+from trio_dynomite.topology.partitioner import redis_slot
 
 if TYPE_CHECKING:
     from trio_dynomite.server.session import Session
@@ -53,6 +57,8 @@ def stands_in_the_way(session: Session, spec: CommandSpec, args: list[bytes], mo
         )
     if modes & MONITORING and spec.flags & {"readonly", "write"}:
         return refuse(session, spec, "ERR Replica can't interact with the keyspace")
+    if modes & REDIRECTED and (moved := _redirection(session, spec, args)):
+        return refuse(session, spec, moved)
     if modes & MULTI and spec.name not in AT_ONCE:
         return _queue(session, spec, args)
     if (skipping := session.skipping) is not None:
@@ -65,6 +71,24 @@ def stands_in_the_way(session: Session, spec: CommandSpec, args: list[bytes], mo
                     session.server.scripts.add(its_args)
             return refuse(session, spec, skipping.refusal)
     return None
+
+
+def _redirection(session: Session, spec: CommandSpec, args: list[bytes]) -> str:
+    """Return MOVED for a request that needs the majority, from which this node is cut off; else ""."""
+    if not session.must_leave or (session.read_level is Level.DC_ONE and not spec.write):
+        return ""
+    if session.skipping is not None:  # on another node, a push would announce the write that has failed here
+        return ""
+    try:
+        keys = spec.keys(args)
+    except CommandError:
+        return ""
+    if not keys:
+        return ""
+    coordinator, name = session.server.coordinator, name_of(0, keys[0])
+    node = session.server.majority.beyond(coordinator.table.of_key(name))[0]
+    port = as_primary(node, coordinator.roster).reached(with_tls=session.is_secure)
+    return f"MOVED {redis_slot(name)} {node.host}:{port}"
 
 
 def _queue(session: Session, spec: CommandSpec, args: list[bytes]) -> bytes:

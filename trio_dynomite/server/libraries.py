@@ -5,6 +5,11 @@ master. Most libraries ask only what their mode needs. These are told less, or m
 """
 
 
+def is_ours(library: bytes) -> bool:
+    """Whether it is our own client. It knows all our errors, and finds the majority by itself."""
+    return library == b"trio-dynomite"
+
+
 def probes_for_mode(library: bytes, client_name: bytes) -> bool:
     """Whether the client takes a server for whatever it answers, in any mode: StackExchange.Redis.
 
@@ -20,6 +25,11 @@ def trusts_listed_replicas(library: bytes) -> bool:
     Lettuce and node-redis fail without any if they are told to read from replicas. Others, such as Predis,
     fail if a listed replica says that it is a master, and use the master if none is listed."""
     return library.startswith((b"Lettuce", b"node-redis"))
+
+
+def waits_for_one_sentinel(library: bytes) -> bool:
+    """Whether the client asks no other Sentinel while the first says that its master is down: node-redis."""
+    return library.startswith(b"node-redis")
 
 
 def scans_replicas(library: bytes, resp: int) -> bool:

@@ -18,6 +18,8 @@ GATED = 32
 """Its user has restrictions, so each command is checked."""
 SKIPPING = 1024
 """A write has failed, and its next commands may have been sent behind it (`skipping.py`)."""
+REDIRECTED = 2048
+"""It is a cluster client of a node that is cut off (`leaving.py`)."""
 
 MONITORED = 64
 """Node: a client uses MONITOR."""

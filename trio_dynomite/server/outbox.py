@@ -139,7 +139,7 @@ class Outbox:
         queue, now_s = self._queue, self.server.coordinator.turn.mono_s
         late = self.server.statistics.durations.late
         out: list[bytes] = []
-        failure = b""
+        failure, may_have_failed = b"", False
         while queue and (reply := queue[0].reply) is not None:
             out.append(reply)
             place = queue.popleft()
@@ -149,12 +149,20 @@ class Outbox:
                 out += place.messages
             if place.failure or place.specs:
                 failure = place.failure_of_write() or failure
+                may_have_failed |= bool(failure or place.failure)
         if failure:
             self._skip_behind(failure)
         if not queue:
             self._queued_pushes = self.unanswered.kinds = 0
         if data := b"".join(out):
-            self.pipe.write(data)
+            if may_have_failed:
+                self.send_failures(data)
+            else:
+                self.pipe.write(data)
+
+    def send_failures(self, data: bytes) -> None:
+        """Send whole replies, among which may be errors of the cluster. The native core calls it, too."""
+        self.pipe.write(data)
 
     def push(self, data: bytes) -> None:
         """Send a message that answers no request, such as one of a channel. It keeps its order among the

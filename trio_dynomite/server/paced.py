@@ -317,6 +317,14 @@ class Paced(Outbox):
         else:
             self.pipe.close_when_sent()
 
+    def hang_up(self) -> None:
+        """Close the connection behind the replies that were sent. All others are dropped."""
+        self._queue.clear()
+        self._last_words = None
+        if self.client is not None:
+            self.client.close()
+        self.end()
+
     def answers_first(self) -> bool:
         """Called when the client sends no more. Return whether the session ends after replies that are due.
 

@@ -29,6 +29,7 @@ from trio_dynomite.server.current_functions import CurrentFunctions
 from trio_dynomite.server.databases import Databases
 from trio_dynomite.server.idle import IdleClients
 from trio_dynomite.server.lua import host_scripts
+from trio_dynomite.server.majority import Majority
 from trio_dynomite.server.modes import LOOKING, MONITORED, TIMED
 from trio_dynomite.server.monitor import Monitors
 from trio_dynomite.server.notifications import Notifications
@@ -122,6 +123,7 @@ class Server:
     gate: Gate = permission.refusal
     pubsub: PubSub = field(factory=PubSub)
     audience: Audience = field(init=False)
+    majority: Majority = field(init=False)
     sentinel: Sentinel = field(init=False)
     tracking: TrackingTable = field(init=False)
     pause: Pause = field(init=False)
@@ -156,7 +158,10 @@ class Server:
         self.audience = Audience(
             self.coordinator.roster, self.coordinator.cluster.identity, self.coordinator.common
         )
-        self.sentinel = Sentinel(self.coordinator, lambda: self.write_level, self.settings.sentinel.names)
+        self.majority = Majority(self.coordinator.roster)
+        self.sentinel = Sentinel(
+            self.coordinator, self.majority, lambda: self.write_level, self.settings.sentinel.names
+        )
         self.sentinel.audiences.append(self.pubsub.tell)
         self.shares = Shares(self.coordinator, is_cluster(self))
         self.notifications = Notifications(self.coordinator, self.pubsub, self.audience, self.shares)
@@ -249,6 +254,7 @@ class Server:
     def tick(self) -> None:
         """Called a few times a second, inside a turn."""
         self.coordinator.tick()
+        self.majority.look(self.coordinator.table.replica_sets)
         now = self.coordinator.turn.mono_s
         while self._alarms and self._alarms[0][0] <= now:
             heappop(self._alarms)[2]()

@@ -29,9 +29,9 @@ from trio_dynomite.protocol import replies
 from trio_dynomite.protocol.foreign import ForeignProtocolError
 from trio_dynomite.protocol.replies import is_failure
 from trio_dynomite.protocol.requests import Limits, RequestReader
-from trio_dynomite.server import current_functions, guards, libraries, peer_users, permission
+from trio_dynomite.server import current_functions, failures, guards, libraries, peer_users, permission
 from trio_dynomite.server.lua import for_nodes
-from trio_dynomite.server.modes import GATED, MONITORED, QUIET, SKIPPING, TRACKING
+from trio_dynomite.server.modes import GATED, MONITORED, QUIET, REDIRECTED, SKIPPING, TRACKING
 from trio_dynomite.server.outbox import Place
 from trio_dynomite.server.paced import QUEUE_MAX, TURN_BYTES, Paced
 from trio_dynomite.server.pubsub import NONE, Subscriptions
@@ -100,6 +100,8 @@ class Session(Paced):
     """It takes this node for one shard, so it is shown only this node's share of the keys (`shares.py`)."""
     skipping: Skipping | None = field(default=None, init=False)
     """Set in the mode SKIPPING."""
+    _has_failure: bool = field(default=False, init=False)
+    """Whether an error of the cluster is among the immediate replies that are not sent yet."""
 
     def select(self, database: int) -> None:
         """From now on its commands run in `database`."""
@@ -124,6 +126,47 @@ class Session(Paced):
         """As in `Paced`."""
         if not self.levels_chosen:
             self.read_level, self.write_level = self.server.read_level, self.server.write_level
+
+    @property
+    def must_leave(self) -> bool:
+        """Whether it is to be shown the other side of a cut (`majority.py`)."""
+        needs_majority = self.write_level is not Level.DC_ONE
+        return self.server.majority.is_cut_off and needs_majority and not libraries.is_ours(self.library)
+
+    def follow_majority(self) -> None:
+        """Begin or end the mode REDIRECTED."""
+        self.modes &= ~REDIRECTED
+        if self.is_at_shard_port and self.server.shares.has_slots and self.must_leave:
+            self.modes |= REDIRECTED
+            if self.client is not None:
+                self.client.is_free = False
+
+    def send_failures(self, data: bytes, rest: list[list[bytes]] | None = None) -> None:
+        """As in `Outbox`, by the rules of `failures.py`. For immediate replies, `rest` is what runs next."""
+        if self.replication or libraries.is_ours(self.library):
+            self.pipe.write(data)
+            return
+        if data.startswith(failures.REFUSED) and self._may_write_behind(data, rest):
+            data = failures.as_timeout(data)
+            self.server.statistics.tallies.reworded("NOREPLICAS", "TIMEOUT")
+        may_close = self.server.settings.consistency.close_on_unknown and failures.UNKNOWN in data
+        if known := failures.before_unknown(data) if may_close else data:
+            self.pipe.write(known)
+        if len(known) < len(data):
+            self.hang_up()
+
+    def _may_write_behind(self, data: bytes, rest: list[list[bytes]] | None) -> bool:
+        """Whether a request behind the first one that `data` answers may have written, or may still write."""
+        can_write = self.write_level is Level.DC_ONE or not self.server.majority.is_lost
+        if rest is not None and not can_write:
+            return False
+        begun = [data, *[place.reply for place in self._queue if place.requests and place.reading is None]]
+        if any(reply is None or failures.may_have_written(reply) for reply in begun):
+            return True
+        is_in_core = self.client is not None and self.client.has_input()
+        has_bytes = is_in_core or self.reader.is_within or (self.input is not None and self.input.marked > 0)
+        specs = filter(None, map(find, rest or self._backlog))
+        return can_write and (has_bytes or any(spec.write for spec in specs))
 
     def describe(self, client: Client) -> None:
         """Tell the native core the options of its requests."""
@@ -303,20 +346,31 @@ class Session(Paced):
             if self.is_closing:
                 break
         self._count_run(counts, last, number - since + (not rest), started, timed_s, commands[number])
-        self._send_replies(out)
-        return rest
+        self._send_replies(out, rest)
+        return [] if self.is_closing else rest
 
     def _note_long_reply(self, reply: bytes, quick: CommandSpec | None) -> None:
         """Look for an error of the cluster in an immediate reply. `quick`: its command, if that is quick."""
+        if not is_failure(reply):
+            return
         self.server.statistics.tallies.answered(reply)
+        if self._queue and self._queue[-1].reply is reply:
+            self._queue[-1].failure = reply
+        else:
+            self._has_failure = True
         if quick is not None and quick.write:
-            self._follow_write(quick.write_kind, reply)
+            self.write_failed(quick.write_kind, reply)
 
-    def _send_replies(self, out: list[bytes]) -> None:
-        """Send the replies that were there immediately."""
+    def _send_replies(self, out: list[bytes], rest: list[list[bytes]]) -> None:
+        """Send the replies that were there immediately. `rest` runs next."""
         if out:
             self.server.statistics.durations.answered += len(out)
-            self.pipe.write(out[0] if len(out) == 1 else b"".join(out))
+            data = out[0] if len(out) == 1 else b"".join(out)
+            if self._has_failure:
+                self._has_failure = False
+                self.send_failures(data, rest)
+            else:
+                self.pipe.write(data)
         if self.is_closing:
             self.end()
 

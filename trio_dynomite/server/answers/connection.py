@@ -106,6 +106,7 @@ def members(session: Session, args: list[bytes]) -> bytes:
     """DYNO_CONFIG:MEMBERS: the fields of INFO that a client needs for routing. INFO itself is @dangerous."""
     node, peers = session.server.coordinator.node, session.server.coordinator.roster.peers
     lines = [f"node:{node.name}", f"datacenter:{node.datacenter}", f"rack:{node.rack}"]
+    lines += ["is_cut_off:1"] * session.server.majority.is_cut_off
     lines += [
         f"peer_{name}:liveness={peer.liveness.value},datacenter={peer.node.datacenter},rack={peer.node.rack}"
         for name, peer in sorted(peers.items())

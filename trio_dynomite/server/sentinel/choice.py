@@ -4,7 +4,7 @@ Any node serves any key, so nodes need not agree. They usually do: each names th
 position in its datacenter. With `cluster.primaries = "one rack"`, requests then need no forwarding.
 
 Clients follow the announcement of any node. So a node that may be cut off, and can write nothing, keeps its
-last choice, like a Sentinel in a minority.
+last choice. Once it knows that it is cut off, it names a node of the other side (`majority.py`).
 """
 
 from __future__ import annotations
@@ -22,8 +22,11 @@ from trio_dynomite.server.answers.cluster.shards import as_replica, replicas_of
 if TYPE_CHECKING:
     from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.coordinator.coordinator import Coordinator
+    from trio_dynomite.server.majority import Majority
 
 CHANNEL = b"+switch-master"
+_DOWN = b"+sdown"
+"""node-redis does not hear `CHANNEL`, and would stay with a master that still accepts connections."""
 _USUAL_NAME = "mymaster"
 _NAMES_MAX = 100
 _NAME_BYTES_MAX = 256
@@ -34,6 +37,7 @@ class Sentinel:
     """The part of a node that acts as a Sentinel."""
 
     coordinator: Coordinator
+    majority: Majority
     write_level: Callable[[], Level]
     """Returns the level of the node's clients."""
     configured_names: tuple[str, ...] = ()
@@ -46,6 +50,7 @@ class Sentinel:
 
     def __attrs_post_init__(self) -> None:
         self.coordinator.failover.on_replica_sets = self.look
+        self.majority.on_look.append(self.look)
 
     @property
     def listed_names(self) -> list[bytes]:
@@ -82,21 +87,19 @@ class Sentinel:
         return sum([node.datacenter == here for node in self.coordinator.table.ring.nodes.values()]) // 2 + 1
 
     @property
-    def is_cut_off(self) -> bool:
+    def is_in_minority(self) -> bool:
         """Whether this node is in a minority that can write no key at its clients' level."""
-        if self.write_level() is Level.DC_ONE or len(self.serving()) >= self.quorum:
-            return False
-        return all(one.write_shortfall[Level.DC_QUORUM] for one in self.coordinator.table.replica_sets)
+        return self.majority.is_lost and self.write_level() is not Level.DC_ONE
 
     def _may_name(self, node: Node) -> bool:
         """Whether a new choice cannot be the mere result of being cut off.
 
-        `is_cut_off` comes too late, since peers are lost one by one. Silent ones have lost their leases by
+        `Majority` comes too late, since peers are lost one by one. Silent ones have lost their leases by
         then. When connections break, only the takeover shows that a majority still answers."""
         table = self.coordinator.table
         own, first = [one for one in table.replica_sets if one.is_replica], table.of_position(0)
         if self.write_level() is Level.DC_ONE or not own:
-            return not self.is_cut_off
+            return not self.is_in_minority
         if node == self.coordinator.node and first.is_replica and not first.is_ready:
             return False
         if any(_leases(replica_set.copies) >= replica_set.others_needed for replica_set in own):
@@ -107,19 +110,28 @@ class Sentinel:
             self.coordinator.roster.neighbours.call(peer)
         return any(_leases(copies) >= quorum(len(copies)) for copies in others)
 
-    def look(self) -> None:
-        """Choose the master again, and announce a change to the subscribers on this node."""
+    def _choice(self) -> Node | None:
+        if self.is_in_minority and self.majority.is_cut_off:
+            return self.majority.beyond(self.coordinator.table.of_position(0))[0]
         old = self.master
         new = next(iter(self.serving()), old)
-        if new is None or new == old or (old is not None and not self._may_name(new)):
+        return new if old is None or new is None or new == old or self._may_name(new) else old
+
+    def look(self) -> None:
+        """Choose the master again, and announce a change to the subscribers on this node."""
+        old, new = self.master, self._choice()
+        if new is None or new == old:
             return
         self.master = new
         if old is None:
             return
         asked = dict.fromkeys([*self.listed_names, *self._names])
+        has_failed = self.is_in_minority or old not in self.serving()
         for is_secure in (False, True):
             ends = [f"{node.host} {as_replica(node).reached(with_tls=is_secure)}" for node in (old, new)]
             for name, tell in product(asked, self.audiences):
+                if has_failed:
+                    tell(_DOWN, b"master %b %b" % (name, ends[0].encode()), is_secure)
                 tell(CHANNEL, b"%b %b" % (name, " ".join(ends).encode()), is_secure)
 
 

@@ -122,8 +122,9 @@ def _masters(asker: Asker) -> bytes:
 
 def _master(asker: Asker, name: bytes) -> bytes:
     found, master = asker.server.sentinel, _chosen(asker)
+    must_guess = found.majority.is_cut_off and libraries.waits_for_one_sentinel(asker.library)
     more = {
-        "flags": "s_down,master" if found.is_cut_off else "master",
+        "flags": "s_down,master" if found.is_in_minority and not must_guess else "master",
         "role-reported": "master",
         "down-after-milliseconds": round(asker.server.settings.timeouts.down_after * 1000),
         "num-slaves": len(asker.replicas(master)),

@@ -227,7 +227,7 @@ def _info(session: SentinelSession, args: list[bytes]) -> bytes:
     masters = {}
     if master is not None:
         state = (
-            f"status={'sdown' if server.sentinel.is_cut_off else 'ok'},"
+            f"status={'sdown' if server.sentinel.is_in_minority else 'ok'},"
             f"address={master.host}:{asker.port_of(master)},"
             f"slaves={len(asker.replicas(master))},sentinels={len(asker.sentinels()) + 1}"
         )
@@ -250,12 +250,14 @@ def _info(session: SentinelSession, args: list[bytes]) -> bytes:
 
 
 def _subscribe(session: SentinelSession, args: list[bytes]) -> bytes:
-    """SUBSCRIBE and its three variants. Clients name many channels, but only one has messages."""
+    """SUBSCRIBE and its three variants. Clients name many channels, but only two have messages."""
     word = args[0].lower()
     own = session.patterns if word.startswith(b"p") else session.channels
     is_leaving = word.endswith(b"unsubscribe")
     if not is_leaving and len(own.keys() | args[1:]) > _SUBSCRIPTIONS_MAX:
-        raise CommandError(f"ERR too many subscriptions; only {CHANNEL.decode()} has messages here")
+        raise CommandError(
+            f"ERR too many subscriptions; only {CHANNEL.decode()} and +sdown have messages here"
+        )
 
     def change(name: bytes | None) -> bytes:
         if name is not None and is_leaving:

@@ -163,6 +163,11 @@ class Tallies:
             self.failures += 1
             self.gave_error(reply[1:].split(maxsplit=1)[0].decode("utf-8", "replace"))
 
+    def reworded(self, old: str, new: str) -> None:
+        """Count an error under the word with which it has left. The native core may count it only later."""
+        self.errors[old] = self.errors.get(old, 0) - 1
+        self.errors[new] = self.errors.get(new, 0) + 1
+
     def forget_spans(self) -> None:
         """Drop the durations of calls."""
         self.count_single()

@@ -20,6 +20,7 @@ from trio_dynomite.protocol.replies import (
     integer,
     verbatim,
 )
+from trio_dynomite.server import libraries
 from trio_dynomite.server.answers.answer import (
     Answer,
     help_answer,
@@ -65,7 +66,7 @@ def client_setinfo(session: Session, args: list[bytes]) -> bytes:
     if option == b"lib-name":
         session.library = checked_name(args[3], "lib-name")
         # Our client finds the ports for Dyno in token maps, but asks only one node for all keys.
-        if session.library == b"trio-dynomite" and not is_cluster(session.server):
+        if libraries.is_ours(session.library) and not is_cluster(session.server):
             session.is_at_shard_port = False
     elif option == b"lib-ver":
         session.library_version = checked_name(args[3], "lib-ver")

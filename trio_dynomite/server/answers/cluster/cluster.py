@@ -18,13 +18,14 @@ from trio_dynomite.commands.help import documented_help
 from trio_dynomite.commands.refusals import CLUSTER_DISABLED, quoted
 from trio_dynomite.data.databases import name_of
 from trio_dynomite.errors import CommandError
-from trio_dynomite.model import Node
+from trio_dynomite.model import Level, Node
 from trio_dynomite.protocol.replies import EMPTY_ARRAY, array, bulk, bulk_array, integer, mapping, verbatim
 from trio_dynomite.server import libraries
 from trio_dynomite.server.answers.answer import Answer, is_cluster, ok, refused
 from trio_dynomite.server.answers.cluster import members
 from trio_dynomite.server.answers.cluster.repair import repair
 from trio_dynomite.server.answers.cluster.shards import (
+    Beyond,
     Endpoint,
     Shard,
     as_primary,
@@ -48,6 +49,10 @@ if TYPE_CHECKING:
     from trio_dynomite.server.session import Session
 
 
+def _beyond(session: Session) -> Beyond:
+    return session.server.majority.beyond if session.must_leave else None
+
+
 def slots(session: Session, args: list[bytes]) -> bytes:
     """CLUSTER SLOTS: for each range of slots, the primary and then the other live replicas."""
     coordinator = session.server.coordinator
@@ -55,7 +60,7 @@ def slots(session: Session, args: list[bytes]) -> bytes:
     return array(
         [
             array([integer(first), integer(last), *map(encoded, endpoints(nodes, coordinator.roster))])
-            for first, last, nodes in slot_map(coordinator.table, coordinator.roster)
+            for first, last, nodes in slot_map(coordinator.table, coordinator.roster, _beyond(session))
         ]
     )
 
@@ -88,7 +93,7 @@ def answer_shards(session: Session, args: list[bytes]) -> bytes:
     it in several use the last one.
     """
     coordinator = session.server.coordinator
-    found = shards(coordinator.table, coordinator.roster)
+    found = shards(coordinator.table, coordinator.roster, _beyond(session))
     followed = primaries_of_replicas(found, coordinator.roster)
     return array([_shard(shard, followed, session) for shard in found])
 
@@ -98,8 +103,8 @@ def _shard(shard: Shard, followed: dict[str, Endpoint], session: Session) -> byt
     bounds = [integer(bound) for run in shard.slots for bound in run]
     primary, *replicas = endpoints([shard.primary, *shard.replicas.values()], coordinator.roster)
     replicas = [one for one in replicas if followed.get(one.node.name, primary) == primary]
-    nodes = [_shard_node(primary, b"master", coordinator, resp)]
-    nodes += [_shard_node(replica, b"replica", coordinator, resp) for replica in replicas]
+    nodes = [_shard_node(primary, b"master", session)]
+    nodes += [_shard_node(replica, b"replica", session) for replica in replicas]
     pairs = [
         (bulk(b"slots"), array(bounds)),
         (bulk(b"nodes"), array(nodes)),
@@ -108,8 +113,9 @@ def _shard(shard: Shard, followed: dict[str, Endpoint], session: Session) -> byt
     return mapping(pairs, resp)
 
 
-def _shard_node(endpoint: Endpoint, role: bytes, coordinator: Coordinator, resp: int) -> bytes:
-    node = endpoint.node
+def _shard_node(endpoint: Endpoint, role: bytes, session: Session) -> bytes:
+    node, coordinator, resp = endpoint.node, session.server.coordinator, session.resp
+    health = "online" if session.must_leave else health_of(node, coordinator.roster)
     host = bulk(node.host.encode())
     facts = [
         (b"id", bulk(endpoint.id.encode())),
@@ -120,7 +126,7 @@ def _shard_node(endpoint: Endpoint, role: bytes, coordinator: Coordinator, resp:
         *([] if _is_address(node.host) else [(b"hostname", host)]),
         (b"role", bulk(role)),
         (b"replication-offset", integer(replication_offset(coordinator.roster))),
-        (b"health", bulk(health_of(node, coordinator.roster).encode())),
+        (b"health", bulk(health.encode())),
         (b"availability-zone", bulk(node.rack.encode())),
     ]
     return mapping([(bulk(name), value) for name, value in facts], resp)
@@ -162,7 +168,7 @@ class _Listed(NamedTuple):
 
 def _listed(session: Session) -> list[_Listed]:
     roster, table = session.server.coordinator.roster, session.server.coordinator.table
-    found, members = shards(table, roster), table.ring.nodes
+    found, members = shards(table, roster, _beyond(session)), table.ring.nodes
     led = {shard.primary.name: shard.slots for shard in found}
     followed = primaries_of_replicas(found, roster)
     return [
@@ -207,9 +213,12 @@ def _heard_ms(peer: Peer | None, coordinator: Coordinator) -> int:
 
 
 def info(session: Session, args: list[bytes]) -> bytes:
-    """CLUSTER INFO: the state is ok while every slot has a live replica in this datacenter."""
+    """CLUSTER INFO: the state is ok while every slot has a live replica in this datacenter, unless the
+    client must leave, or cannot even read for lack of a majority."""
     coordinator = session.server.coordinator
-    ring, served = coordinator.table.ring, slots_served(coordinator.table)
+    needs_majority = Level.DC_ONE not in (session.read_level, session.write_level)
+    is_useless = session.must_leave or (needs_majority and session.server.majority.is_lost)
+    ring, served = coordinator.table.ring, 0 if is_useless else slots_served(coordinator.table)
     flags = [flag_of(node, coordinator.roster) for node in ring.nodes.values()]
     facts = {
         "cluster_state": "ok" if served == SLOT_COUNT else "fail",

@@ -12,7 +12,7 @@ version have only the latter.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING
 
 from attrs import define, field, frozen
@@ -27,6 +27,8 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
     from trio_dynomite.coordinator.routing.table import RoutingTable
 
+Beyond = Callable[["ReplicaSet"], list[Node]] | None
+"""`Majority.beyond`, for a client that must leave this node."""
 _SILENT_S = 60.0
 """How long Valkey counts a silent replica (`repl-timeout`)."""
 
@@ -196,12 +198,16 @@ def health_of(node: Node, roster: Roster) -> str:
     return "online" if state is NodeState.NORMAL else "loading"
 
 
-def slot_map(table: RoutingTable, roster: Roster) -> list[tuple[int, int, list[Node]]]:
+def _to_use(replica_set: ReplicaSet, roster: Roster, beyond: Beyond) -> list[Node]:
+    return alive(replicas_of(replica_set, roster), roster) if beyond is None else beyond(replica_set)
+
+
+def slot_map(table: RoutingTable, roster: Roster, beyond: Beyond = None) -> list[tuple[int, int, list[Node]]]:
     """Return (first slot, last slot, live replicas with the primary first), in order of the slots.
 
     Neighbouring ranges with the same replicas are combined. Slots without live replicas are omitted.
     """
-    known = {id(one): alive(replicas_of(one, roster), roster) for one in table.replica_sets}
+    known = {id(one): _to_use(one, roster, beyond) for one in table.replica_sets}
     found: list[tuple[int, int, list[Node]]] = []
     for part in table.ring.ranges:
         nodes = known[id(table.of_position(part.first))]
@@ -214,13 +220,15 @@ def slot_map(table: RoutingTable, roster: Roster) -> list[tuple[int, int, list[N
     return found
 
 
-def shards(table: RoutingTable, roster: Roster) -> list[Shard]:
+def shards(table: RoutingTable, roster: Roster, beyond: Beyond = None) -> list[Shard]:
     """Return a shard for each node that clients should use as a primary, in order of their first slots."""
     made: dict[str, Shard] = {}
-    members = {id(replica_set): replicas_of(replica_set, roster) for replica_set in table.replica_sets}
+    members = {
+        id(one): replicas_of(one, roster) if beyond is None else beyond(one) for one in table.replica_sets
+    }
     for part in table.ring.ranges:
         nodes = members[id(table.of_position(part.first))]
-        living = alive(nodes, roster)
+        living = alive(nodes, roster) if beyond is None else nodes
         if living:
             shard = made.setdefault(living[0].name, Shard(living[0]))
             shard.add(part.first, part.last, nodes)

@@ -296,6 +296,7 @@ def dynomite_fields(server: Server) -> Fields:
         "datacenter": coordinator.node.datacenter,
         "rack": coordinator.node.rack,
         "state": coordinator.own.state.name,
+        "is_cut_off": int(server.majority.is_cut_off),
         "read_consistency": server.read_level.name,
         "write_consistency": server.write_level.name,
         "members": len(coordinator.table.ring.nodes),

@@ -1,0 +1,90 @@
+"""Whether this node reaches a majority, and where its clients may find one if it does not.
+
+1. The majority is **lost** if this node reaches a majority of no key's replicas in its datacenter. With three
+   racks or more, one cut link is never enough for that.
+2. The node is **cut off** if, moreover, the silent nodes could be a majority among themselves. A node that
+   refuses connections is dead, not silent. So clients stay if there is nowhere to go.
+3. A cut-off node answers for the other side: it names the primaries that the silent nodes will have chosen.
+   An error would not do, because libraries such as Lettuce ask only the first node that they reach. A wrong
+   guess harms no data, because any node serves any key.
+
+The answers to CLUSTER and SENTINEL follow from this, and so does `leaving.py`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING
+
+from attrs import define, field
+
+from trio_dynomite.cluster.liveness.peer import Liveness, Peer
+from trio_dynomite.coordinator.routing.levels import quorum
+from trio_dynomite.model import Node, NodeState
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.roster import Roster
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
+
+_RECONNECTING = 0.5
+"""The part of `down_after_s` for which a peer without a link still counts as reached."""
+_TOGETHER = 2
+"""Times `down_after_s`: peers that were lost within this time were probably lost by the same cut."""
+
+
+@define(eq=False)
+class Majority:
+    """What one node knows of the majority."""
+
+    roster: Roster
+    is_lost: bool = False
+    on_look: list[Callable[[], None]] = field(factory=list)
+    """Called at each look while the node is cut off, and once afterwards."""
+    _beyond: dict[Peer, bool] = field(factory=dict)
+    """While it is cut off: the silent peers, and for each whether it was lost before the cut."""
+    _has_called: bool = False
+
+    @property
+    def is_cut_off(self) -> bool:
+        """Whether other nodes may serve the quorum levels, which this one cannot."""
+        return bool(self._beyond)
+
+    def beyond(self, replica_set: ReplicaSet) -> list[Node]:
+        """While it is cut off, return the nodes of the other side for some keys, the likely primary first."""
+        peers = [peer for peer in replica_set.copies if peer in self._beyond] or list(self._beyond)[:1]
+        return [peer.node for peer in sorted(peers, key=lambda peer: (self._beyond[peer], peer.rank))]
+
+    def look(self, replica_sets: list[ReplicaSet]) -> None:
+        """Decide anew. Called at each tick, after the failure detector."""
+        was_cut_off = self.is_cut_off
+        lacks_own = not any(self._reaches(one) for one in replica_sets if one.is_replica)
+        if lacks_own and not self._has_called:
+            # Sleeping peers count as up, and gossip would take long to doubt them all.
+            for peer in [peer for one in replica_sets for peer in one.copies if peer.is_asleep]:
+                self.roster.neighbours.call(peer)
+        self._has_called = lacks_own
+        self.is_lost = lacks_own and not any(map(self._reaches, replica_sets))
+        self._beyond = self._other_side(replica_sets) if self.is_lost else {}
+        if was_cut_off or self.is_cut_off:
+            for act in self.on_look:
+                act()
+
+    def _reaches(self, replica_set: ReplicaSet) -> bool:
+        reached = [peer is None or self._is_reached(peer) for peer in replica_set.order]
+        return sum(reached) >= quorum(len(reached))
+
+    def _is_reached(self, peer: Peer) -> bool:
+        if peer.liveness is Liveness.LIMBO:
+            return self.roster.turn.mono_s - peer.since_s < _RECONNECTING * self.roster.settings.down_after_s
+        return peer.is_up
+
+    def _other_side(self, replica_sets: list[ReplicaSet]) -> dict[Peer, bool]:
+        silent = {peer: None for one in replica_sets for peer in one.copies if self._is_silent(peer)}
+        if not any(len(silent.keys() & one.copies) >= quorum(len(one.order)) for one in replica_sets):
+            return {}
+        cut_ms = max(peer.changed_ms for peer in silent) - _TOGETHER * self.roster.settings.down_after_s * 1e3
+        return {peer: self._beyond.get(peer, peer.changed_ms < cut_ms) for peer in silent}
+
+    def _is_silent(self, peer: Peer) -> bool:
+        may_serve = peer.state in (NodeState.NORMAL, NodeState.UNKNOWN)
+        return may_serve and not (self._is_reached(peer) or peer.was_refused or peer.refusal)
