@@ -32,6 +32,12 @@ def waits_for_one_sentinel(library: bytes) -> bool:
     return library.startswith(b"node-redis")
 
 
+def gets_event(library: bytes, channel: bytes) -> bool:
+    """Whether the client gets one of Sentinel's events. Only node-redis needs `+sdown`: it does not subscribe
+    to `+switch-master`, and would stay with a master that still accepts connections."""
+    return channel != b"+sdown" or library.startswith(b"node-redis")
+
+
 def scans_replicas(library: bytes, resp: int) -> bool:
     """Whether a client that sends READONLY scans one replica of each primary, and adds up the keys: Redisson.
 

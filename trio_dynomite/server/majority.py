@@ -14,6 +14,7 @@ The answers to CLUSTER and SENTINEL follow from this, and so does `leaving.py`.
 from __future__ import annotations
 
 from collections.abc import Callable
+from math import inf
 from typing import TYPE_CHECKING
 
 from attrs import define, field
@@ -28,6 +29,7 @@ if TYPE_CHECKING:
 
 _RECONNECTING = 0.5
 """The part of `down_after_s` for which a peer without a link still counts as reached."""
+_LOOK_S = 0.1
 _TOGETHER = 2
 """Times `down_after_s`: peers that were lost within this time were probably lost by the same cut."""
 
@@ -42,7 +44,9 @@ class Majority:
     """Called at each look while the node is cut off, and once afterwards."""
     _beyond: dict[Peer, bool] = field(factory=dict)
     """While it is cut off: the silent peers, and for each whether it was lost before the cut."""
-    _has_called: bool = False
+    due_s: float = inf
+    """When the next look is due. A node at rest ticks too rarely."""
+    _lacked_own: bool = False
 
     @property
     def is_cut_off(self) -> bool:
@@ -54,20 +58,30 @@ class Majority:
         peers = [peer for peer in replica_set.copies if peer in self._beyond] or list(self._beyond)[:1]
         return [peer.node for peer in sorted(peers, key=lambda peer: (self._beyond[peer], peer.rank))]
 
+    def note_change(self, replica_sets: list[ReplicaSet]) -> None:
+        """Ask for a look if this node's own keys have lost or regained their majority."""
+        if self._lacks_own(replica_sets) is not self._lacked_own:
+            self.due_s = 0.0
+
     def look(self, replica_sets: list[ReplicaSet]) -> None:
-        """Decide anew. Called at each tick, after the failure detector."""
+        """Decide anew. Called at each tick."""
         was_cut_off = self.is_cut_off
-        lacks_own = not any(self._reaches(one) for one in replica_sets if one.is_replica)
-        if lacks_own and not self._has_called:
+        lacks_own = self._lacks_own(replica_sets)
+        if lacks_own and not self._lacked_own:
             # Sleeping peers count as up, and gossip would take long to doubt them all.
             for peer in [peer for one in replica_sets for peer in one.copies if peer.is_asleep]:
                 self.roster.neighbours.call(peer)
-        self._has_called = lacks_own
+        self._lacked_own = lacks_own
+        self.due_s = self.roster.turn.mono_s + _LOOK_S if lacks_own else inf
         self.is_lost = lacks_own and not any(map(self._reaches, replica_sets))
         self._beyond = self._other_side(replica_sets) if self.is_lost else {}
         if was_cut_off or self.is_cut_off:
             for act in self.on_look:
                 act()
+
+    def _lacks_own(self, replica_sets: list[ReplicaSet]) -> bool:
+        """Whether none of this node's keys has a majority. A node without keys looks at all."""
+        return not any(map(self._reaches, [one for one in replica_sets if one.is_replica] or replica_sets))
 
     def _reaches(self, replica_set: ReplicaSet) -> bool:
         reached = [peer is None or self._is_reached(peer) for peer in replica_set.order]

@@ -15,6 +15,7 @@ from attrs import define, field
 from trio_dynomite.commands.patterns import Glob, compile_glob
 from trio_dynomite.protocol.calls import AskPubSub, Publish, PublishToShard
 from trio_dynomite.protocol.replies import bulk
+from trio_dynomite.server.libraries import gets_event
 from trio_dynomite.server.modes import SUBSCRIBED
 from trio_dynomite.server.names import weight
 
@@ -147,11 +148,15 @@ class PubSub:
         return receivers
 
     def tell(self, channel: bytes, message: bytes, is_secure: bool) -> None:
-        """Deliver a message only to the subscribers with TLS, or only to those without."""
+        """Deliver an event of Sentinel only to the subscribers with TLS, or only to those without."""
         patterns = self._patterns_of(channel)
         heard: list[tuple[Listeners, tuple[bytes, ...]]] = [(self.channels.get(channel, {}), (b"message",))]
         for listeners, head in heard + [(self.patterns[one], (b"pmessage", one)) for one in patterns]:
-            _send(listeners, (*head, channel, message), lambda one: one.is_secure is is_secure)
+            _send(
+                listeners,
+                (*head, channel, message),
+                lambda one: one.is_secure is is_secure and gets_event(one.library, channel),
+            )
 
     def receivers_of(self, channel: bytes) -> int:
         """Return how many subscribers on this node would get a message."""

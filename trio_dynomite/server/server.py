@@ -163,6 +163,8 @@ class Server:
             self.coordinator, self.majority, lambda: self.write_level, self.settings.sentinel.names
         )
         self.sentinel.audiences.append(self.pubsub.tell)
+        self.coordinator.failover.on_replica_sets = self._follow_replica_sets
+        self.majority.on_look.append(self.sentinel.look)
         self.shares = Shares(self.coordinator, is_cluster(self))
         self.notifications = Notifications(self.coordinator, self.pubsub, self.audience, self.shares)
         self.notifications.listen()
@@ -179,6 +181,10 @@ class Server:
         self.coordinator.executor.on_failed = lambda spec, text: tallies.failed(shown_as(spec.name), text)
         self.coordinator.acknowledgements.on_primary_failed = self._put_writes_in_doubt
         self.set_slow()
+
+    def _follow_replica_sets(self) -> None:
+        self.majority.note_change(self.coordinator.table.replica_sets)
+        self.sentinel.look()
 
     def _put_writes_in_doubt(self) -> None:
         self.catch_up()
@@ -246,7 +252,7 @@ class Server:
     @property
     def due_s(self) -> float:
         """When a tick has something to do, as far as is known now; what has passed: at the next chance."""
-        due_s = self.coordinator.due_s
+        due_s = min(self.coordinator.due_s, self.majority.due_s)
         if self._alarms:
             due_s = min(due_s, self._alarms[0][0])
         return min(due_s, self.pause.until_s) if self.pause.is_on else due_s

@@ -26,7 +26,6 @@ if TYPE_CHECKING:
 
 CHANNEL = b"+switch-master"
 _DOWN = b"+sdown"
-"""node-redis does not hear `CHANNEL`, and would stay with a master that still accepts connections."""
 _USUAL_NAME = "mymaster"
 _NAMES_MAX = 100
 _NAME_BYTES_MAX = 256
@@ -47,10 +46,6 @@ class Sentinel:
     """The node to use. If none serves, the last one that did."""
     _names: dict[bytes, None] = field(factory=dict)
     """The names that clients have asked for, the latest last."""
-
-    def __attrs_post_init__(self) -> None:
-        self.coordinator.failover.on_replica_sets = self.look
-        self.majority.on_look.append(self.look)
 
     @property
     def listed_names(self) -> list[bytes]:

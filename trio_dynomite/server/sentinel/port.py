@@ -26,6 +26,7 @@ from trio_dynomite.server.answers import authentication
 from trio_dynomite.server.answers.answer import REDIS_VERSION
 from trio_dynomite.server.answers.connection import checked_name
 from trio_dynomite.server.answers.info.layout import section, titles
+from trio_dynomite.server.libraries import gets_event
 from trio_dynomite.server.permission import STRANGERS_OUTPUT
 from trio_dynomite.server.pubsub import push_message
 from trio_dynomite.server.sentinel.choice import CHANNEL
@@ -84,7 +85,8 @@ class SentinelPort:
 
     def _tell(self, channel: bytes, message: bytes, is_secure: bool) -> None:
         for session in [session for session in self.sessions if session.is_secure is is_secure]:
-            session.tell(channel, message)
+            if gets_event(session.library, channel):
+                session.tell(channel, message)
 
 
 @define(eq=False)
@@ -250,14 +252,12 @@ def _info(session: SentinelSession, args: list[bytes]) -> bytes:
 
 
 def _subscribe(session: SentinelSession, args: list[bytes]) -> bytes:
-    """SUBSCRIBE and its three variants. Clients name many channels, but only two have messages."""
+    """SUBSCRIBE and its three variants. Clients name many channels, but most have no messages."""
     word = args[0].lower()
     own = session.patterns if word.startswith(b"p") else session.channels
     is_leaving = word.endswith(b"unsubscribe")
     if not is_leaving and len(own.keys() | args[1:]) > _SUBSCRIPTIONS_MAX:
-        raise CommandError(
-            f"ERR too many subscriptions; only {CHANNEL.decode()} and +sdown have messages here"
-        )
+        raise CommandError(f"ERR too many subscriptions; only {CHANNEL.decode()} has messages here")
 
     def change(name: bytes | None) -> bytes:
         if name is not None and is_leaving:

@@ -5,6 +5,8 @@ import pytest
 from trio_dynomite.testing.sim_client import SimClient
 from trio_dynomite.testing.sim_cluster import SimCluster
 
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("few_slots")]
+
 THREE, SIX = "a1 b1 c1", "a1 a2 b1 b2 c1 c2"
 SETTINGS = {
     "consistency.read": "DC_QUORUM",
@@ -98,7 +100,7 @@ def test_a_client_that_always_has_writes_under_way_leaves_within_five_seconds() 
 def test_node_redis_hears_of_the_cut_and_gets_a_master_that_it_accepts() -> None:
     cluster = started()
     subscriber = cluster.connect("b1")
-    subscriber.ask("HELLO 3")
+    subscriber.ask("HELLO 3", "CLIENT SETINFO LIB-NAME node-redis")
     subscriber.send("PSUBSCRIBE [-+]sdown")
     cluster.isolate("a1")
     cluster.wait(4)
