@@ -1,0 +1,136 @@
+"""Proxies on the loopback interface, which cut the links between servers without a firewall.
+
+Each server belongs to a named machine, and announces the port of its proxy. During a cut, datagrams are lost,
+and the bytes of a connection wait, as TCP would send them again. Unlike a network, a proxy still accepts
+connections then.
+"""
+
+import socket
+import threading
+from collections.abc import Callable, Iterable
+from contextlib import ExitStack, suppress
+
+from attrs import define, field
+
+from trio_dynomite.testing.local import HOST, held_ports
+
+_CHUNK = 1 << 16
+
+
+@define(eq=False)
+class _Proxy:
+    machine: str
+    target: int
+    port: int
+    datagrams: socket.socket
+    listener: socket.socket | None = None
+
+
+@define(eq=False)
+class Proxies:
+    """The proxies of all machines. Their threads end after `close`, and with their connections."""
+
+    caller_of: Callable[[str, bytes], str]
+    """The machine that has opened a connection, by its address and its first bytes."""
+    _by_target: dict[int, _Proxy] = field(factory=dict)
+    _cuts: set[frozenset[str]] = field(factory=set)
+    _healed: threading.Condition = field(factory=threading.Condition)
+    _held: ExitStack = field(factory=ExitStack)
+
+    def port_for(self, machine: str, target: int) -> int:
+        """The port of the proxy for the port `target`. It refuses connections until `listen`."""
+        if target not in self._by_target:
+            (port,) = self._held.enter_context(held_ports(1))
+            proxy = _Proxy(machine, target, port, socket.socket(type=socket.SOCK_DGRAM))
+            self._by_target[target] = proxy
+            proxy.datagrams.bind((HOST, port))
+            _spawn(self._pass_datagrams, proxy)
+        return self._by_target[target].port
+
+    def listen(self, machine: str) -> None:
+        """Accept connections to a machine."""
+        for proxy in self._by_target.values():
+            if proxy.machine == machine and proxy.listener is None:
+                proxy.listener = socket.create_server((HOST, proxy.port))
+                _spawn(self._accept, proxy, proxy.listener)
+
+    def refuse(self, machine: str) -> None:
+        """Refuse connections to a machine, as it does itself when its servers have ended."""
+        for proxy in self._by_target.values():
+            if proxy.machine == machine and proxy.listener is not None:
+                _shut(proxy.listener)
+                proxy.listener = None
+
+    def cut(self, machine: str, others: Iterable[str]) -> None:
+        """Let nothing pass between a machine and these others."""
+        self._cuts |= {frozenset((machine, other)) for other in others if other != machine}
+
+    def heal(self) -> None:
+        """End all cuts."""
+        with self._healed:
+            self._cuts = set()
+            self._healed.notify_all()
+
+    def close(self) -> None:
+        """Release all ports."""
+        for proxy in self._by_target.values():
+            self.refuse(proxy.machine)
+            _shut(proxy.datagrams)
+        self.heal()
+        self._held.close()
+
+    def _wait_for(self, link: frozenset[str]) -> None:
+        if link in self._cuts:
+            with self._healed:
+                self._healed.wait_for(lambda: link not in self._cuts)
+
+    def _accept(self, proxy: _Proxy, listener: socket.socket) -> None:
+        with listener, suppress(OSError):
+            while True:
+                near, (host, _) = listener.accept()
+                _spawn(self._connect, proxy, near, host)
+
+    def _connect(self, proxy: _Proxy, near: socket.socket, host: str) -> None:
+        with near, suppress(OSError):
+            first = near.recv(_CHUNK)
+            link = frozenset((proxy.machine, self.caller_of(host, first)))
+            self._wait_for(link)
+            with suppress(BlockingIOError):  # a call that was given up during a cut never arrives
+                if not near.recv(1, socket.MSG_PEEK | socket.MSG_DONTWAIT):
+                    return
+            with socket.create_connection((HOST, proxy.target)) as far:
+                far.sendall(first)
+                back = _spawn(self._pass_bytes, far, near, link)
+                self._pass_bytes(near, far, link)
+                back.join()
+
+    def _pass_bytes(self, source: socket.socket, target: socket.socket, link: frozenset[str]) -> None:
+        with suppress(OSError):
+            target.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            while data := source.recv(_CHUNK):
+                self._wait_for(link)
+                target.sendall(data)
+        self._wait_for(link)
+        _shut(target)
+
+    def _pass_datagrams(self, proxy: _Proxy) -> None:
+        """They leave from the sender's proxy, so that the answers pass there."""
+        with proxy.datagrams:
+            while (received := proxy.datagrams.recvfrom(_CHUNK))[1]:
+                data, (_, port) = received
+                sender = self._by_target.get(port)
+                if sender is not None and frozenset((sender.machine, proxy.machine)) not in self._cuts:
+                    with suppress(OSError):
+                        sender.datagrams.sendto(data, (HOST, proxy.target))
+
+
+def _spawn(run: Callable[..., None], *arguments: object) -> threading.Thread:
+    thread = threading.Thread(target=run, args=arguments, daemon=True)
+    thread.start()
+    return thread
+
+
+def _shut(sock: socket.socket) -> None:
+    """Wake the thread that waits for a socket, which then closes it."""
+    with suppress(OSError):
+        sock.shutdown(socket.SHUT_RDWR)

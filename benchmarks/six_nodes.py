@@ -1,0 +1,95 @@
+"""Three racks of two nodes at DC_QUORUM, and the faults that can strike them. Tests use them, too."""
+
+from pathlib import Path
+
+from benchmarks.proxies import Proxies
+from trio_dynomite.protocol.frames import FrameReader
+from trio_dynomite.testing.local import PATIENCE_S, LocalCluster, LocalNode, Sections, wait_until
+
+_NAME = 3
+"""The place of a node's name in HELLO."""
+
+
+class SixNodes(LocalCluster):
+    """A cluster whose nodes reach each other through proxies. Clients reach them directly."""
+
+    def __init__(self, sections: Sections | None = None, directory: Path | None = None) -> None:
+        self._proxies = Proxies(_caller_of)
+        self._sections = {
+            "consistency": {"read": "DC_QUORUM", "write": "DC_QUORUM"},
+            **(sections or {}),
+        }
+        super().__init__({"dc1": [2, 2, 3]}, self._sections, directory)
+        self._spare = self.nodes.pop("node7")
+        self.configure(self._sections)
+
+    def configure(self, sections: Sections) -> None:
+        """Write `cluster.toml`, in which each node announces its proxy."""
+        super().configure(sections)
+        file = self.directory / "cluster.toml"
+        text = file.read_text(encoding="utf-8")
+        for node in self:
+            line = f"\npeer_port = {node.peer_port}\n"
+            port = self._proxies.port_for(node.name, node.peer_port)
+            text = text.replace(line, f"{line}announce_peer_port = {port}\n")
+        file.write_text(text, encoding="utf-8")
+
+    def start(self, timeout_s: float = PATIENCE_S) -> None:
+        """Start every node that is not running, and wait until the cluster is at rest."""
+        for node in self:
+            self._proxies.listen(node.name)
+        super().start(timeout_s)
+        ports = {node.port for node in self}
+        wait_until(lambda: ports <= _owners(self["node1"]), "all nodes have slots", timeout_s=timeout_s)
+        self.wait_stable(timeout_s)
+
+    def end(self) -> None:
+        """End the nodes and their proxies."""
+        super().end()
+        self._proxies.close()
+
+    def stop(self, node: LocalNode) -> None:
+        """Shut a node down gracefully."""
+        node.stop()
+        self._proxies.refuse(node.name)
+
+    def kill(self, node: LocalNode) -> None:
+        """Kill a node."""
+        self._proxies.refuse(node.name)
+        node.kill()
+
+    def hang(self, node: LocalNode) -> None:
+        """Pause a node."""
+        node.freeze()
+
+    def cut_off(self, node: LocalNode) -> None:
+        """Cut all links of a node."""
+        self._proxies.cut(node.name, self.nodes)
+
+    def cut_link(self, node: LocalNode) -> None:
+        """Cut the link between a node and the replica that would succeed it."""
+        ranges = node.command("CLUSTER", "SLOTS")
+        port = next(second[1] for _, _, first, second, *_ in ranges if first[1] == node.shard_port)
+        self._proxies.cut(node.name, [next(other.name for other in self if other.port == port)])
+
+    def join(self, node: LocalNode) -> None:
+        """Add a node to the rack of this one, and wait until it has its slots. That needs seeds."""
+        self._spare.rack, self.nodes[self._spare.name] = node.rack, self._spare
+        self.configure(self._sections)
+        self.start()
+
+    def mend(self) -> None:
+        """End all faults, and wait until the cluster is at rest."""
+        self._proxies.heal()
+        for node in self:
+            node.thaw()
+        self.start()
+
+
+def _owners(node: LocalNode) -> set[int]:
+    return {replica[1] for _, _, *replicas in node.command("CLUSTER", "SLOTS") for replica in replicas}
+
+
+def _caller_of(host: str, first: bytes) -> str:
+    frames = FrameReader().feed(first)
+    return str(frames[0][1][_NAME]) if frames else ""
