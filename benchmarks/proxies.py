@@ -31,7 +31,8 @@ class Proxies:
     """The proxies of all machines. Their threads end after `close`, and with their connections."""
 
     caller_of: Callable[[str, bytes], str]
-    """The machine that has opened a connection, by its address and its first bytes."""
+    """The machine that has opened a connection, by its address and its first bytes. If they do not tell, it
+    is "", and any cut of the called machine holds the connection."""
     _by_target: dict[int, _Proxy] = field(factory=dict)
     _cuts: set[frozenset[str]] = field(factory=set)
     _healed: threading.Condition = field(factory=threading.Condition)
@@ -63,7 +64,8 @@ class Proxies:
 
     def cut(self, machine: str, others: Iterable[str]) -> None:
         """Let nothing pass between a machine and these others."""
-        self._cuts |= {frozenset((machine, other)) for other in others if other != machine}
+        links = {frozenset((machine, other)) for other in others if other != machine}
+        self._cuts |= links | {frozenset((end, "")) for link in links for end in link}
 
     def heal(self) -> None:
         """End all cuts."""

@@ -3,7 +3,7 @@
 from pathlib import Path
 
 from benchmarks.proxies import Proxies
-from trio_dynomite.protocol.frames import FrameReader
+from trio_dynomite.protocol.frames import FrameReader, Kind
 from trio_dynomite.testing.local import PATIENCE_S, LocalCluster, LocalNode, Sections, wait_until
 
 _NAME = 3
@@ -92,4 +92,4 @@ def _owners(node: LocalNode) -> set[int]:
 
 def _caller_of(host: str, first: bytes) -> str:
     frames = FrameReader().feed(first)
-    return str(frames[0][1][_NAME]) if frames else ""
+    return str(frames[0][1][_NAME]) if frames and frames[0][0] == Kind.HELLO else ""
