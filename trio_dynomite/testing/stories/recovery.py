@@ -22,6 +22,7 @@ _FOUNDING_S = 5.0
 _INCIDENTS = ("requests_fail", "writes_discarded", "disk_lost_data", "server_lost_data", "range_lost")
 _HARMLESS = (*_INCIDENTS, "seeds_unmet", "seeds_silent", "loss_accepted")
 """Warnings that tell of the past, or of a file that could be better."""
+_FULL = ("memory_full", "out_of_memory")
 
 
 def settle(stage: Stage) -> None:
@@ -93,12 +94,21 @@ def _why_not_recovered(stage: Stage) -> str:
     if reason := _why_other_members(stage, status) or cluster.why_unsettled(" ".join(stage.members)):
         return reason
     serious = [one for one in status["problems"] if one["severity"] != "notice"]
+    serious = [one for one in serious if not (one["kind"] in _FULL and _may_be_full(stage, one["nodes"]))]
     if problems := [one["text"] for one in serious if one["kind"] not in _HARMLESS]:
         return f"status shows {problems}"
     if differences := cluster.differences(" ".join(stage.members)):
         return differences[0]
     errors = stage.send_all([one for name in stage.members for one in stage.reads(name)[:: len(staying)]])
     return next(filter(None, errors), "")
+
+
+def _may_be_full(stage: Stage, names: list[str]) -> bool:
+    """Whether these nodes are in racks with fewer nodes, which need larger limits under a volatile policy."""
+    sizes, story = Counter(map(rack_of, stage.members)), stage.story
+    is_volatile = story.settings.get("limits.max_memory_policy", "").startswith("volatile")
+    are_fewer = all([sizes[rack_of(name)] < max(sizes.values()) for name in names])
+    return story.has_limits and is_volatile and are_fewer
 
 
 def _why_other_members(stage: Stage, status: dict[str, list[dict[str, object]]]) -> str:
