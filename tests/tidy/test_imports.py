@@ -50,7 +50,7 @@ FOLDERS = {
         {"execute"},
         {"forwarding"},
         {"replication", "multi_key", "limits"},
-        {"blocking", "all_keys", "locks", "moves"},
+        {"blocking", "all_keys", "locks", "moves", "once"},
         {""},
         {"remote"},
     ),

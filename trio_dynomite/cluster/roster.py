@@ -19,6 +19,7 @@ from trio_dynomite.cluster.liveness.own_state import OwnState
 from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.cluster.liveness.settings import RosterSettings
 from trio_dynomite.cluster.replication.replica import Replica
+from trio_dynomite.cluster.replication.revoked import Revoked
 from trio_dynomite.cluster.upcalls import Upcalls
 from trio_dynomite.model import Node, NodeState
 from trio_dynomite.protocol.frames import Condition
@@ -54,6 +55,7 @@ class Roster:
     unflushed_links: list[Link] = field(factory=list)
     """Links that have collected frames in this turn."""
     unflushed_acceptors: list[Acceptor] = field(factory=list)
+    revoked: Revoked = field(factory=Revoked)
     busy: LongScripts = field(init=False)
 
     def __attrs_post_init__(self) -> None:

@@ -36,11 +36,15 @@ from trio_dynomite.coordinator.locks.txn_coordinator import TxnCoordinator
 from trio_dynomite.coordinator.long_replies import LongReplies
 from trio_dynomite.coordinator.long_restores import LongRestores
 from trio_dynomite.coordinator.moves.moves import Moves
+from trio_dynomite.coordinator.once.inquiry import Inquiries
+from trio_dynomite.coordinator.once.revocation import Revocation
+from trio_dynomite.coordinator.once.witness import Witness
 from trio_dynomite.coordinator.peer_calls import PeerCalls
 from trio_dynomite.coordinator.replication.comparison import Comparing
 from trio_dynomite.coordinator.replication.gate import WriteGate
 from trio_dynomite.coordinator.replication.quorum import Quorums
 from trio_dynomite.coordinator.replication.receiving import Receiver
+from trio_dynomite.coordinator.replication.reply_log import ReplyLog
 from trio_dynomite.coordinator.replication.sending import Sender
 from trio_dynomite.coordinator.replication.tails import UncommittedTails
 from trio_dynomite.coordinator.replication.terms import TERMS, Terms
@@ -69,6 +73,8 @@ def assemble_coordinator(cluster: Cluster, deadlines: Deadlines, load: Load) -> 
     _add_all_keys(coordinator)
     _add_changes(coordinator)
     _add_peers(coordinator, uncommitted.unconfirmed if uncommitted else None)
+    if uncommitted is not None:
+        _add_inquiries(coordinator, uncommitted)
     if able.is_scannable and able.has_stamps and able.has_types:
         _add_locks(coordinator)
     return coordinator
@@ -78,7 +84,7 @@ def _make_uncommitted(cluster: Cluster, table: RoutingTable, common: Common) -> 
     """Make what keeps a quorum write whole if its primary fails."""
     roster = cluster.roster
     terms = Terms(roster, cluster.syncs)
-    tails = UncommittedTails(roster, cluster.syncs, cluster.conflicts, table, terms)
+    tails = UncommittedTails(roster, cluster.syncs, cluster.conflicts, table, terms, ReplyLog(roster.turn))
     uncommitted = UncommittedWrites(roster, table, tails, UnconfirmedWrites(roster, tails))
     Verdicts(roster, table, terms, tails, uncommitted.is_writing).listen()
     common.topics[TERMS] = Topic(terms.written, terms.merge)
@@ -132,8 +138,17 @@ def _add_requests(coordinator: Coordinator) -> None:
         coordinator.disk,
         long_replies,
     )
-    groups = GroupSender(turn, load, deadlines, coordinator.read_your_writes, coordinator.counters)
-    blocking = Blocking(router, coordinator.store, turn, coordinator.broadcasts, parking, groups)
+    groups = GroupSender(
+        turn,
+        load,
+        deadlines,
+        coordinator.read_your_writes,
+        coordinator.counters,
+        coordinator.cluster.identity,
+    )
+    blocking = Blocking(
+        router, coordinator.store, turn, coordinator.broadcasts, parking, groups, coordinator.roster.revoked
+    )
     written = WrittenKeys(coordinator.store, blocking, evicted=lambda: eviction.evicted)
     blocking.on_queued, blocking.call_again = written.listen, written.call_again
     waiting = (load, deadlines, turn, coordinator.counters)
@@ -247,6 +262,16 @@ def _add_peers(coordinator: Coordinator, unconfirmed: UnconfirmedWrites | None) 
         coordinator.blocking,
         coordinator.acknowledgements,
     )
+
+
+def _add_inquiries(coordinator: Coordinator, uncommitted: UncommittedWrites) -> None:
+    """Add what finds the outcome of forwarded writes after a failover."""
+    roster = coordinator.roster
+    revocation = Revocation(roster, coordinator.table, uncommitted.tails.terms, coordinator.receiver)
+    inquiries = Inquiries(
+        roster, coordinator.router, coordinator.parking, revocation, Witness(roster, uncommitted)
+    )
+    coordinator.forwarder.groups.inquire = inquiries.add
 
 
 def _add_locks(coordinator: Coordinator) -> None:

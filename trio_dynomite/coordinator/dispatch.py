@@ -35,6 +35,7 @@ from trio_dynomite.coordinator.requests import primary_reads
 from trio_dynomite.coordinator.requests.backend import Backend
 from trio_dynomite.coordinator.requests.internal_commands import SPAN, script_of
 from trio_dynomite.coordinator.requests.request import over_limit
+from trio_dynomite.coordinator.requests.ticket import UNDONE, ticket_of
 from trio_dynomite.coordinator.routing.levels import VERIFIED
 from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 from trio_dynomite.coordinator.routing.table import RoutingTable
@@ -115,6 +116,8 @@ class Dispatcher:
                 if self.eviction.is_limited and (refusal := self.disk.refusal(spec, args)) is not None:
                     return refusal
                 need = replica_set.acks[caller.write_level]
+                if (ticket := ticket_of(caller) if need else None) is not None and ticket.is_void:
+                    return UNDONE
                 if need < 0:
                     return self._write_rarely(replica_set, spec, args, caller, need)
                 batch = replica_set.batch
@@ -122,6 +125,8 @@ class Dispatcher:
                 reply = self.executor.execute(spec, args, caller.resp, replica_set, batch)
                 if need:
                     self.uncommitted.mark_quorum(batch, first)
+                    if reply and ticket is not None:
+                        ticket.record(batch, [reply])
                 if self.store.written:
                     self.written_keys.notice()
                 if need == 0 or not reply:

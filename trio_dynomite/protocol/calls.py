@@ -167,6 +167,8 @@ class Block(NodeCall):
     args: list[bytes]
     until_ms: int | None = None
     """A time of the receiver's steady clock, after which it must not run."""
+    ticket: int = 0
+    """As in `GroupEntry`."""
 
     @classmethod
     def write_answer(cls, answer: bytes | Queued | None) -> list[Any]:
@@ -578,6 +580,52 @@ class KeepWrites(NodeCall):
     """The writes to large collections, which are not among the records."""
     until: int = 0
     author: int = 0
+
+
+# Inquiries (`coordinator/once/`). `primary` is the id of the node to which the tickets were sent.
+
+
+class Revoke(NodeCall):
+    """Asks the present primary of a position to revoke tickets. The answer is True when a majority has."""
+
+    name = b"revoke"
+
+    primary: int
+    tickets: list[int]
+    position: int
+    ring_digest: int
+
+
+class Overrule(NodeCall):
+    """Passes that on to a replica, like a quorum frame with this clock. The answer is whether it counts."""
+
+    name = b"overrule"
+
+    revoke: Revoke
+    token: int
+    clock: int
+
+
+class Testimony(Fields):
+    """Answers `AskReplies`."""
+
+    records: list[tuple[int, int, list[bytes], bool]]
+    """Each as in `ReplyRecords`, and whether the node is sure to have kept its writes."""
+    complete_s: float
+    """It has looked at the records of all writes that it got from the primary in so many seconds."""
+    unoffered_s: float
+    """For so long, no other replica has given it writes of the primary."""
+
+
+class AskReplies(NodeCall):
+    """Asks for the reply records of revoked tickets, among those of the last seconds."""
+
+    name, answer_form = b"replies", Testimony
+
+    primary: int
+    tickets: list[int]
+    spans: tuple[tuple[int, int], ...]
+    within_s: float
 
 
 # Key locks (`coordinator/locks/`).

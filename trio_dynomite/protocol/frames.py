@@ -66,6 +66,7 @@ class Ability(enum.IntEnum):
     ANY_GROUPS = 1 << 20
     KEY_LOCKS = 1 << 21  # locks, and requests on keys of several primaries; all nodes of a cluster or none
     SMALL_KEYS = 1 << 25  # its strings take the memory that they take in the native core
+    TICKETS = 1 << 31  # the node records the replies to groups with a ticket (`coordinator/once/`)
 
 
 class Condition(enum.IntEnum):
@@ -125,6 +126,7 @@ class Kind(enum.IntEnum):
     DELTAS = 23
     BUSY = 24
     GUARD = 25
+    REPLIES = 26
 
 
 def _as_received(value: object) -> msgspec.Raw:

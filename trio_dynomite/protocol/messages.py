@@ -286,6 +286,17 @@ class Guard(Message):
     """As in `Batch.quorum_writes`."""
 
 
+class ReplyRecords(Message):
+    """Precedes a quorum frame that has writes with tickets (`coordinator/once/`)."""
+
+    kind = Kind.REPLIES
+
+    body: bytes
+    """An encoded list. Each record has a ticket, a place in its group, and the replies from there on."""
+    has_gaps: bool = False
+    """Never sent: the receiver still lacks a part of the frame."""
+
+
 class Effects(Fields):
     """Effects to merge. One encoded body serves all replicas, so they are sent with `frames.effects_head`."""
 
@@ -295,7 +306,8 @@ class Effects(Fields):
     relay: bool
     """The receiver is the gateway of its datacenter, and also sends them to the other racks."""
     guard: Guard | None = None
-    """The frame before, if it was one."""
+    replies: ReplyRecords | None = None
+    """The frames before, if they were such."""
 
 
 class Ack(Message):
@@ -470,6 +482,8 @@ class Slots(Message):
     """The slots that the sender has completely, as first and last ones."""
     held_ms: int = 0
     """Only 0.3.0 uses it."""
+    revoked: tuple[int, ...] = ()
+    """The tickets under which the receiver must run nothing any more."""
 
 
 # Forwarded requests
@@ -484,8 +498,8 @@ class GroupEntry(Fields):
     read_level: Level
     write_level: Level
     resp: int
-    database: int
-    """Always 0: keys contain their database."""
+    ticket: int
+    """0: none. It needs `Ability.TICKETS`."""
     requests: Any
     """Lists of arguments. With the native core, they stay encoded."""
     lane: int
@@ -560,7 +574,9 @@ def _by_kind(*forms: type[Message]) -> Mapping[int, type[Message]]:
     return {int(form.kind): form for form in forms}
 
 
-_REQUESTS = _by_kind(Hello, AskMembers, Ping, Digest, Fetch, Deltas, SyncSlots, Groups, Run, Guard, Goodbye)
+_REQUESTS = _by_kind(
+    Hello, AskMembers, Ping, Digest, Fetch, Deltas, SyncSlots, Groups, Run, Guard, ReplyRecords, Goodbye
+)
 _ANSWERS = _by_kind(
     Welcome, MemberList, Refuse, Pong, Busy, Report, Gap, Digests, Records, Slots, Answers, Results, Goodbye
 )

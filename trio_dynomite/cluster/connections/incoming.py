@@ -43,6 +43,7 @@ from trio_dynomite.protocol.messages import (
     Ping,
     Pong,
     Refuse,
+    ReplyRecords,
     Run,
     SyncSlots,
     Welcome,
@@ -180,6 +181,7 @@ class Incoming:
         self._handlers |= {
             Effects: inflow.on_effects,
             Guard: inflow.on_guard,
+            ReplyRecords: inflow.on_replies,
             Deltas: inflow.on_deltas,
             Digest: records.on_digest,
             Fetch: records.on_fetch,

@@ -244,16 +244,17 @@ class Link:
         until_s: float,
         *,
         writes: bool,
+        ticket: int = 0,
     ) -> None:
         """Have the peer serve requests until a monotonic time of this node; `answer` gets their replies.
 
-        `writes`: one of them is a write."""
+        `writes`: one of them is a write. With a `ticket`, the end of the link is reported at once."""
         (read_level, write_level, resp), (lane, again, may_wait) = options, place
-        number = self._ask(Asked(answer, until_s if writes else 0.0, may_wait))
+        number = self._ask(Asked(answer, until_s if writes and not ticket else 0.0, may_wait))
         until_ms = self.clock.at(until_s)
         self._groups.append(
             GroupEntry(
-                number, until_ms, read_level, write_level, resp, 0, raw(requests), lane, again, may_wait
+                number, until_ms, read_level, write_level, resp, ticket, raw(requests), lane, again, may_wait
             )
         )
         self.unflushed.append(self)

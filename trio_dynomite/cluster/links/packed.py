@@ -22,6 +22,11 @@ def raw(values: Any) -> Any:
     return values if type(values) is list else msgspec.Raw(values.packed())
 
 
+def joined(values: Any) -> bytes:
+    """Bytes that contain each value, to search all of them without decoding any."""
+    return b"".join(values) if type(values) is list else values.packed()
+
+
 def size_of(values: Sequence[bytes]) -> int:
     """About the bytes of all values."""
     return sum(map(len, values)) if type(values) is list else values.size  # type: ignore[attr-defined]

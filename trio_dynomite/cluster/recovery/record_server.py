@@ -87,6 +87,7 @@ class RecordServer:
             self.on_sync(asked)
         else:
             page.latecomers = tuple(self.horizons.latecomers())
+            page.revoked = self.roster.revoked.of(self.acceptor.peer.node.id)
             page.held, page.is_no_source = self.data_ring.held, self.data_ring.ring is None
             self.acceptor.peer.synced_view = self.roster.own.view_number
             self.roster.coordinator.uncommitted.hold_page(

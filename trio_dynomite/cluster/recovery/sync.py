@@ -181,6 +181,7 @@ class Sync:
             page.ring_digest,
         )
         self.horizons.hear(page.latecomers)
+        self.roster.revoked.add(self.roster.node.id, page.revoked, self.roster.turn.mono_s)
         if page.withheld:  # during a change of the ring, the peer names those of all its replica sets
             self.withheld.update(set(page.withheld).intersection(self.slots))
         self.sources.note_page(self.peer.name, has_ring=not page.is_no_source)

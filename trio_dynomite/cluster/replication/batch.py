@@ -6,7 +6,7 @@ counts for all of them, and each waiting request costs only a list entry.
 While the replicas are busy with a batch, the next one grows.
 """
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from typing import Protocol
 
 from attrs import define, field
@@ -31,6 +31,8 @@ class Batch:
     """(acknowledgements needed from other replicas, waiter, reply)."""
     quorum_writes: list[int] = field(factory=list)
     """The start and end of each stretch of `effects` that quorum writes have made."""
+    reply_records: list[tuple[int, int, Sequence[bytes]]] = field(factory=list)
+    """As in `ReplyRecords`."""
     is_joint: bool = False
     """Whether it has a command on several keys."""
     is_urgent: bool = False
@@ -72,6 +74,13 @@ class Batch:
             self._release()
         if not self.outstanding:
             self._done()
+
+    def count(self, answer: object, clock: int = 0) -> None:
+        """Count the answer to a call that stands for a frame. Only True acknowledges it."""
+        if answer is True:
+            self.acked()
+        else:
+            self.lost()
 
     def _done(self) -> None:
         self.effects = []  # the entry for its deadline keeps this object alive

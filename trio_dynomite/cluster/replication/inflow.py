@@ -7,6 +7,7 @@
 
 from __future__ import annotations
 
+from collections import deque
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -18,7 +19,7 @@ from trio_dynomite.cluster.replication.delivery import Delivery
 from trio_dynomite.cluster.replication.gaps import Gaps
 from trio_dynomite.errors import UnreadableError
 from trio_dynomite.protocol.frames import JOINT, NOT_AGREED, QUORUM_FRAME
-from trio_dynomite.protocol.messages import Ack, Deltas, Effects, Gap, Guard
+from trio_dynomite.protocol.messages import Ack, Deltas, Effects, Gap, Guard, ReplyRecords
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.roster import Roster
@@ -35,7 +36,10 @@ class Inflow:
     """Number of received EFFECTS and RELAY frames."""
     _acked: int = 0
     _guard: Guard | None = None
-    """Of the next frame with effects."""
+    _replies: ReplyRecords | None = None
+    """Both belong to the next frame with effects."""
+    _incomplete: deque[tuple[int, ReplyRecords]] = field(factory=deque)
+    """The frames with reply records that have gaps, or follow one."""
     _gaps: Gaps = field(init=False)
     _joint: JointFrames = field(init=False)
     _rejected: list[int] = field(factory=list)
@@ -50,9 +54,14 @@ class Inflow:
         """Note what belongs to the next frame."""
         self._guard = guard
 
+    def on_replies(self, replies: ReplyRecords) -> None:
+        """The same."""
+        self._replies = replies
+
     def on_effects(self, sent: Effects) -> None:
         """Merge a frame, or hold it until its transaction is complete."""
         sent.guard, self._guard = self._guard, None
+        sent.replies, self._replies = self._replies, None
         is_joint = QUORUM_FRAME | JOINT <= sent.token < NOT_AGREED
         if not is_joint and not self._joint.held:
             self._merge(sent)
@@ -110,9 +119,11 @@ class Inflow:
         gaps = roster.replica.merge_effects(origin, effects)
         roster.coordinator.receiver.merged(origin, effects, token, relay=sent.relay)
         if is_quorum_frame:
-            roster.coordinator.receiver.accepted(
-                self.acceptor.peer, token, sent, has_gaps=bool(gaps) or self._gaps.are_open
-            )
+            has_gaps = bool(gaps) or self._gaps.are_open
+            if has_gaps and sent.replies is not None:
+                sent.replies.has_gaps = True
+                self._incomplete.append((self._frames, sent.replies))
+            roster.coordinator.receiver.accepted(self.acceptor.peer, token, sent, has_gaps=has_gaps)
         elif counts and token:
             roster.coordinator.receiver.accepted_non_quorum(effects)
         self._gaps.merged(effects)
@@ -142,6 +153,8 @@ class Inflow:
 
     def _acknowledge(self) -> None:
         complete = self._gaps.complete_frames(self._frames)
+        while self._incomplete and self._incomplete[0][0] <= complete:
+            self._incomplete.popleft()[1].has_gaps = False
         if self._acked < complete and not self.roster.store.health.has_unstored:
             self._acked = complete
             self.acceptor.pipe.write(Ack(complete, self._rejected).encoded())

@@ -120,7 +120,7 @@ class Walker:
         primary = replica_set.primary if survey.is_quorum_list(asked) else None
         if primary is not None and primary.is_open and primary.has_same_ring:
             group = Group(self.groups, replica_set, primary, answer, lambda failure: answer(None))
-            self.groups.send_call(group, asked, inf)
+            self.groups.send_survey(group, asked, inf)
         else:
             survey.perform(self.surveyor, asked, answer)
 
@@ -199,7 +199,7 @@ class Walk:
             return
         groups = self.walker.groups
         group = Group(groups, stretch.replica_set, peer, self._surveyed, self._failed)
-        groups.send_call(group, request, self.until_ms)
+        groups.send_survey(group, request, self.until_ms)
 
     def _cut_again(self, stretch: Stretch) -> None:
         """Cut the stretch by the new ring."""

@@ -15,7 +15,7 @@ While that is down, other commands are called, and when it is back, so are those
 from __future__ import annotations
 
 import heapq
-from collections.abc import Callable
+from collections.abc import Callable, Container
 from functools import partial
 from math import inf
 from typing import TYPE_CHECKING, Any
@@ -40,6 +40,7 @@ from trio_dynomite.coordinator.requests.lanes import NO_LANES
 from trio_dynomite.coordinator.requests.primary_reads import compare, reads_everywhere
 from trio_dynomite.coordinator.requests.request import NOBODY, ReplyTo, Request, options_of
 from trio_dynomite.coordinator.requests.router import ask
+from trio_dynomite.coordinator.requests.ticket import Ticket
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.calls import Block, Leave, Queued, Ready
 from trio_dynomite.protocol.replies import NULL_ARRAY, error, is_error
@@ -351,8 +352,8 @@ class Blocked(Request):
         call = Block(key_wait.token, key_wait.number, *options_of(self), key_wait.args)
         groups, link = self.blocking.groups, primary.link
 
-        def answered(answer: bytes | Queued) -> None:
-            key_wait.is_asking = False
+        def answered(answers: list[bytes | Queued]) -> None:
+            key_wait.is_asking, answer = False, answers[0]
             if not isinstance(answer, Queued):
                 key_wait.peer = None
                 self._replied(key_wait, answer)
@@ -366,7 +367,7 @@ class Blocked(Request):
             self._go_on()
 
         group = Group(groups, key_wait.replica_set, primary, answered, partial(self._failed, key_wait))
-        groups.send_call(group, call, self.until_ms)
+        groups.send_block(group, call, self.until_ms, writes=self.spec.write)
 
     def _failed(self, key_wait: KeyWait, failure: Failure) -> None:
         """Try again later, unless the command may have taken something."""
@@ -510,6 +511,7 @@ class Blocking:
     broadcasts: Broadcasts
     parking: Parking
     groups: GroupSender
+    revoked: Container[int]
     on_queued: Callable[[], None] = field(init=False)
     """Called when a command starts to wait here: writes must be noticed from then on."""
     call_again: Callable[[list[bytes], int], None] = field(init=False)
@@ -739,6 +741,7 @@ class Blocking:
         # The reply is None if this node is no longer primary for the keys.
         options = (call.read_level, call.write_level, call.resp)
         attempt = Request(spec, args, *options, None, ReplyTo(answer))
+        attempt.ticket = Ticket(call.ticket, acceptor, self.revoked) if call.ticket else None
         reply = self.run(spec, args, replica_set, attempt, is_queued=bool(number))
         if reply is BLOCKED:
             number = number or self.room.next_number()

@@ -24,6 +24,7 @@ from trio_dynomite.coordinator.forwarding.group import REFUSED, Failure, Group
 from trio_dynomite.coordinator.forwarding.parts import Replies, Whole, run_each, spec_of
 from trio_dynomite.coordinator.requests.internal_commands import PROBE
 from trio_dynomite.coordinator.requests.request import Request
+from trio_dynomite.coordinator.requests.ticket import Ticket
 from trio_dynomite.errors import UnreadableError
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.replies import error
@@ -68,21 +69,32 @@ class Bundles:
                 Sent(forwarder, core, bundle).send()
 
     def confirm(
-        self, replica_set: ReplicaSet, options: RequestOptions, keys: list[bytes], waiter: Waiter
+        self,
+        replica_set: ReplicaSet,
+        options: RequestOptions,
+        keys: list[bytes],
+        waiter: Waiter,
+        ticket: Ticket | None = None,
     ) -> None:
         """Compare replicas for requests that have run here and changed nothing. `waiter` gets an error, or an
         empty reply if their replies are valid."""
         keys = keys + self.quorums.on_replica_set(replica_set, self.quorums.executor.found_in_turn)
-        request = Request(PROBE, [PROBE.name.encode(), *dict.fromkeys(keys)], *options, None, waiter)
+        request = Request(
+            PROBE, [PROBE.name.encode(), *dict.fromkeys(keys)], *options, None, waiter, ticket=ticket
+        )
         if (reply := self.quorums.confirm(replica_set, PROBE, request.args, request, b"")) is not None:
             waiter.done(reply)
 
-    def run(self, replica_set: ReplicaSet, options: RequestOptions, requests: PackedList) -> Ran:
+    def run(
+        self, replica_set: ReplicaSet, options: RequestOptions, requests: PackedList, ticket: Ticket | None
+    ) -> Ran:
         """Run the first requests of a peer's group, as many as the core can. This node is their primary."""
         assert replica_set.native is not None
         replies = type(requests)()
         self.core.run_group(replica_set.native, requests, replies, options[2], replica_set.acks[options[1]])
-        return Ran(self, replica_set, options, requests, replies)
+        if ticket is not None:
+            ticket.record(replica_set.batch, replies)
+        return Ran(self, replica_set, options, requests, replies, ticket)
 
     def serve_reads(
         self, replica_set: ReplicaSet, options: RequestOptions, requests: PackedList, group: Whole
@@ -119,6 +131,7 @@ class Ran:
     options: RequestOptions
     requests: PackedList
     replies: Replies
+    ticket: Ticket | None
     deliver: Callable[[Replies], None] = field(init=False)
 
     def promise(self, deliver: Callable[[Replies], None]) -> None:
@@ -130,7 +143,7 @@ class Ran:
             replica_set.batch.waiting.append((need, self, b""))
         else:
             keys = [key for args in self.requests[: len(self.replies)] for key in spec_of(args).keys(args)]
-            self.bundles.confirm(replica_set, self.options, keys, self)
+            self.bundles.confirm(replica_set, self.options, keys, self, self.ticket)
 
     def done(self, reply: bytes) -> None:
         """Deliver the replies: the level is reached, or `reply` is the error."""
@@ -169,11 +182,12 @@ class Sent:
             lanes = client.session.lanes
             lane, order = lanes.of(self.bundle.replica_set), lanes.count + 1
             lanes.count += len(requests)
+            its_own, failure = failure.split(len(requests))
             apart = self.forwarder.take_apart(
                 client.session,
                 lane,
                 requests,
-                failure,
+                its_own,
                 order=order,
                 deadline_s=self.deadline_s,
                 whole=Portion(self.core, client),

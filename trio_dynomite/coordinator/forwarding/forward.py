@@ -16,14 +16,15 @@ from attrs import define, field
 from trio_dynomite.cluster.bootstrap.initial_sync import InitialSync
 from trio_dynomite.cluster.links.link import NO_LANE, LanePlace
 from trio_dynomite.cluster.liveness.peer import Liveness, Peer
-from trio_dynomite.cluster.replication.batch import nothing_done
+from trio_dynomite.cluster.replication.batch import is_undone, nothing_done
 from trio_dynomite.commands.spec import CommandSpec, Routing
 from trio_dynomite.coordinator.forwarding.group import REFUSED, Failure, Group, NotRun, Unknown, final_reply
-from trio_dynomite.coordinator.forwarding.parts import Member, Part, Whole, spec_of
+from trio_dynomite.coordinator.forwarding.parts import Member, Part, Whole, spec_of, undone
 from trio_dynomite.coordinator.requests import primary_reads
 from trio_dynomite.coordinator.requests.internal_commands import for_primary, may_change, only_reads
 from trio_dynomite.coordinator.requests.lanes import NO_LANES, Lane, Lanes
 from trio_dynomite.coordinator.requests.request import Inner, Request, options_of, over_limit, run_late
+from trio_dynomite.coordinator.requests.ticket import UNDONE
 from trio_dynomite.protocol.replies import error
 
 if TYPE_CHECKING:
@@ -58,6 +59,8 @@ class Forward(Request):
     """The peers that were asked since it last waited."""
     steps: int = field(default=0, init=False)
     """How far it came before it last waited for the disk (`disk_backend.py`)."""
+    is_repeated: bool = field(default=False, init=False)
+    """Whether it came back undone without a refusal, which would have stopped the later requests, too."""
     _group: Group | None = field(default=None, init=False)
     """Its attempt on another node, while there is one."""
     _refused_by: Peer | None = field(default=None, init=False)
@@ -85,11 +88,20 @@ class Forward(Request):
             return True
         if lane.waits_here and lane.is_behind_one_here(self):
             return False
+        if self.ticket is not None and (replica_set.is_retired or lane.peer is not None):
+            return not lane.under_way and self._go_back(lane)
+        if self.is_repeated and self.order < lane.last_run:
+            self.done(
+                undone(self.args, "its primary has changed, and a later request of this connection has run")
+            )
+            return True
         if replica_set.is_retired:
             return not lane.under_way and self._run_in_new_ring(lane)
         if lane.under_way and lane.peer is not None:
             peer = lane.peer
             may_follow = lane.follows(replica_set.primary if self.spec.write else peer)
+            # A held lane gets no tickets, so it must end.
+            may_follow &= not lane.is_held or peer in self.tried
             if may_follow and (self.spec.write or replica_set.knows(peer)):
                 self._send(lane, peer)
                 return True
@@ -98,13 +110,16 @@ class Forward(Request):
             return self._run(NO_LANES)
         return not lane.under_way and self._go_elsewhere(lane)
 
+    def _go_back(self, lane: Lane) -> bool:
+        """Return it to the other node, with those behind it: a read could run here, and miss this write."""
+        for one in (self, *lane.waiting):
+            if isinstance(one, Forward) and one.is_waiting:
+                one.done(None)  # type: ignore[arg-type]
+        return True
+
     def _go_elsewhere(self, lane: Lane) -> bool:
-        if lane.client.stays:
-            # Back to the other node, with those behind it: a read could run here, and would miss this write.
-            for one in (self, *lane.waiting):
-                if isinstance(one, Forward) and one.is_waiting:
-                    one.done(None)  # type: ignore[arg-type]
-            return True
+        if lane.client.stays or self.ticket is not None:
+            return self._go_back(lane)
         self.replica_set.use()
         if self.spec.write:
             target = self._primary()
@@ -213,10 +228,14 @@ class Forward(Request):
         self.tried.append(peer)
         self._group = group = Group(forwarder.groups, self.replica_set, peer, self._replied, self._failed)
         options = options_of(self)
-        forwarder.groups.send_one(group, options, self.args, place, self.deadline_s, writes=writes)
+        forwarder.groups.send_one(
+            group, options, self.args, place, self.deadline_s, writes=writes, is_module=self.spec.is_module
+        )
 
     def _replied(self, replies: list[bytes]) -> None:
         self._group = None
+        if self.lane is not None and self.is_ordered and _has_run(replies[0]):
+            self.lane.last_run = max(self.lane.last_run, self.order)
         self.done(replies[0])
 
     def _failed(self, failure: Failure) -> None:
@@ -226,6 +245,7 @@ class Forward(Request):
         if reply is not None:
             self.done(reply)
         elif self.is_waiting and self.lane is not None:
+            self.is_repeated |= bool(failure.replies)
             self.lane.came_back(self)
 
     def expire(self) -> None:
@@ -451,6 +471,10 @@ class Forwarder:
         for number, args in enumerate(requests):
             spec = spec_of(args)
             reply = _final_reply(failure, spec, args, is_last=order + number == lane.client.count)
+            if failure.replies and failure.replies[number] != UNDONE:
+                reply = failure.replies[number]
+                if _has_run(reply):
+                    lane.last_run = max(lane.last_run, order + number)
             apart.replies.append(reply or b"")
             if reply is None:
                 apart.missing += 1
@@ -463,10 +487,16 @@ class Forwarder:
                     forwarder=self,
                 )
                 request.deadline_s, request.order, request.lane = deadline_s, order + number, lane
+                request.is_repeated = bool(failure.replies)
                 request.until_ms = lane.client.until_ms if spec.write else inf
                 request.begin(self.load, self.deadlines, self.turn.mono_s)
                 lane.put(request)
         return apart
+
+
+def _has_run(reply: bytes) -> bool:
+    """Whether a reply is more than a refusal, or a word between nodes such as BEHIND."""
+    return not (reply.startswith(b"!") or is_undone(reply))
 
 
 def _final_reply(failure: Failure, spec: CommandSpec, args: list[bytes], *, is_last: bool) -> bytes | None:

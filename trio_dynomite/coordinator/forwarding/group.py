@@ -5,18 +5,26 @@ three ways.
 * `NotRun`: the requests may be sent again.
 * `Unknown`: reads may be sent again. A write is never repeated, and gets UNKNOWN. The link reports a lost
   connection only when the write cannot run any more.
+
+A group with a ticket is `Unknown` only at its deadline. Until then, an inquiry may end it (`once/`).
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING, Any, Self
 
-from attrs import define
+from attrs import define, evolve, field
 
+from trio_dynomite.cluster.identity import Identity
 from trio_dynomite.cluster.links.link import LOST, NO_LANE, LanePlace, RequestOptions
-from trio_dynomite.cluster.replication.batch import nothing_done
-from trio_dynomite.protocol.calls import Block, Empty, Flush, Survey
+from trio_dynomite.cluster.links.packed import joined
+from trio_dynomite.cluster.replication.batch import is_unknown, nothing_done
+from trio_dynomite.coordinator.requests.ticket import UNDONE
+from trio_dynomite.coordinator.routing.joint_quorum import JointQuorum
+from trio_dynomite.model import Level
+from trio_dynomite.protocol.calls import Block, Empty, Flush, Queued, Survey
+from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.protocol.replies import error
 
 if TYPE_CHECKING:
@@ -39,24 +47,30 @@ class Replied:
 
 
 @define
-class NotRun:
-    """No request has run, and none will."""
+class Failure:
+    """Some requests have no reply."""
 
     reason: str
     is_late: bool = False
     """The deadline has passed, so there is no other attempt."""
+    replies: Sequence[bytes] = ()
+    """If the group has a ticket and may have run in part, the reply of each request, or UNDONE."""
+
+    def split(self, count: int) -> tuple[Self, Self]:
+        """Return the failure of the first requests, and that of the rest."""
+        return evolve(self, replies=self.replies[:count]), evolve(self, replies=self.replies[count:])
 
 
-@define
-class Unknown:
-    """The requests may have run."""
-
-    reason: str
-    is_late: bool = False
+class NotRun(Failure):
+    """They have not run, and will not."""
 
 
-Failure = NotRun | Unknown
+class Unknown(Failure):
+    """They may have run."""
+
+
 REFUSED = NotRun("the node could not serve it")
+_TICKETS = int(Ability.TICKETS)
 _NO_ANSWER = error("TIMEOUT no replica answered in time")
 
 
@@ -84,13 +98,37 @@ class Group:
     count: int = 0
     """With `size`, its share of the load; 0 if its request is counted already."""
     is_over: bool = False
+    ticket: int = 0
+    """If it has one, an inquiry needs the fields below."""
+    requests: Sequence[list[bytes]] = field(init=False)
+    level: Level = field(init=False)
+    sent_ms: float = field(init=False)
+    joint_quorums: tuple[JointQuorum, ...] = field(init=False)
+    known: list[bytes] = field(init=False)
+    """The replies that need no inquiry. The others are empty."""
 
     def answered(self, answer: Any, clock: int = 0) -> None:
         """Take the link's answer."""
-        if answer is LOST:
+        if answer is None or self.is_over:
+            self.end(REFUSED)
+        elif answer is LOST and self.ticket:
+            self.settle([b""] * len(self.requests))
+        elif answer is LOST:
             self.end(Unknown(f"the connection to {self.peer.name} ended"))
+        elif self.ticket and (b"-UNKNOWN " in (data := joined(answer)) or UNDONE in data):
+            self.settle([b"" if is_unknown(reply) else reply for reply in answer], clock)
         else:
-            self.end(REFUSED if answer is None else Replied(answer, clock))
+            self.end(Replied(answer, clock))
+
+    def settle(self, replies: list[bytes], clock: int = 0) -> None:
+        """Go on after a ticket's attempt. Each request has its reply, UNDONE, or b"" if that is open."""
+        if not all(replies):
+            self.known = replies
+            self.sender.inquire(self)
+        elif UNDONE in replies:
+            self.end(NotRun("its primary has changed", replies=replies))
+        else:
+            self.end(Replied(replies, clock))
 
     def expire(self) -> None:
         """End the group at its deadline. That is later while a peer runs a long script: this one may
@@ -109,7 +147,7 @@ class Group:
             return
         if isinstance(outcome, Replied) and outcome.clock:
             sender.read_your_writes.read_at_primary(self.replica_set, sender.turn.mono_s)
-        self.is_over = True
+        self.is_over, self.requests = True, ()
         del self.on_replies, self.on_failure  # its deadline keeps this object for a while
         if self.count:
             sender.load.end(self.size, self.count)
@@ -128,6 +166,17 @@ class GroupSender:
     deadlines: Deadlines
     read_your_writes: ReadYourWrites
     counters: Counters
+    identity: Identity
+    inquire: Callable[[Group], None] = field(init=False)
+    _tickets: int = 0
+
+    def _give_ticket(self, group: Group, level: Level, requests: Any, place: LanePlace = NO_LANE) -> None:
+        """Give writes a ticket if they would be rolled back, unless the peer may pass them on."""
+        if level and group.replica_set.has_quorum_frames and group.peer.flags & _TICKETS and not place[2]:
+            self._tickets += 1
+            group.ticket = (self.identity.run >> 1) + self._tickets  # a run has 64 random bits
+            group.requests, group.level, group.sent_ms = requests, level, self.turn.steady_ms
+            group.joint_quorums = group.replica_set.joint_quorums
 
     def send_one(
         self,
@@ -138,13 +187,16 @@ class GroupSender:
         until_s: float,
         *,
         writes: bool,
+        is_module: bool = False,
     ) -> None:
-        """Send a request that already waits, with its own deadline."""
+        """Send a request that already waits, with its own deadline. A module's reply is not recorded."""
         peer = group.peer
         assert peer.link is not None
         group.replica_set.use()
         self.counters.forwarded += 1
-        peer.link.serve(options, [args], place, group.answered, until_s, writes=writes)
+        if writes and not is_module:
+            self._give_ticket(group, options[1], [args], place)
+        peer.link.serve(options, [args], place, group.answered, until_s, writes=writes, ticket=group.ticket)
 
     def send_many(
         self,
@@ -165,15 +217,37 @@ class GroupSender:
         self.load.begin(group.size, group.count)
         self.counters.forwarded += len(requests)
         until_s = self.deadlines.watch(group, self.turn.mono_s, self.deadlines.within(until_ms, self.turn))
-        link.serve(options, requests, place, group.answered, until_s, writes=writes)
+        if writes:
+            self._give_ticket(group, options[1], requests, place)
+        link.serve(options, requests, place, group.answered, until_s, writes=writes, ticket=group.ticket)
         return until_s
 
-    def send_call(self, group: Group, call: Block | Survey, until_ms: float) -> None:
-        """Send a call about keys. One that may write must run within the request timeout, and before
-        `until_ms`, the deadline that its client has set."""
-        peer, until_s = group.peer, 0.0
-        assert peer.link is not None
-        if isinstance(call, Block | Flush | Empty):
-            until_s = self.deadlines.within(until_ms, self.turn, self.turn.mono_s + self.deadlines.patience_s)
-            call.until_ms = peer.clock.at(until_s)
-        peer.link.ask(call, group.answered, until_s)
+    def send_survey(self, group: Group, call: Survey, until_ms: float) -> None:
+        """Send a survey. `until_ms` is the deadline that its client has set."""
+        assert group.peer.link is not None
+        until_s = self._limit(call, group.peer, until_ms) if isinstance(call, Flush | Empty) else 0.0
+        group.peer.link.ask(call, group.answered, until_s)
+
+    def send_block(self, group: Group, call: Block, until_ms: float, *, writes: bool) -> None:
+        """The same for an attempt of a blocking command. Its one reply may be `Queued`."""
+        assert group.peer.link is not None
+        until_s = self._limit(call, group.peer, until_ms)
+        if writes:
+            self._give_ticket(group, call.write_level, [call.args])
+        call.ticket = group.ticket
+
+        def answered(answer: Any, clock: int = 0) -> None:
+            if isinstance(answer, Queued):
+                group.end(Replied([answer], clock))
+                return
+            group.answered([answer] if isinstance(answer, bytes) else answer, clock)
+            if answer is LOST or (answer and is_unknown(answer)):  # only an inquiry needs a deadline
+                self.deadlines.watch(group, self.turn.mono_s, until_s)
+
+        group.peer.link.ask(call, answered, until_s if writes and not group.ticket else 0.0)
+
+    def _limit(self, call: Block | Flush | Empty, peer: Peer, until_ms: float) -> float:
+        """Let a call run only within the request timeout and before `until_ms`. Return that deadline."""
+        until_s = self.deadlines.within(until_ms, self.turn, self.turn.mono_s + self.deadlines.patience_s)
+        call.until_ms = peer.clock.at(until_s)
+        return until_s

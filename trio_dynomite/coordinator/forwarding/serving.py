@@ -23,6 +23,7 @@ from trio_dynomite.coordinator.forwarding.parts import (
 from trio_dynomite.coordinator.requests.internal_commands import INTERNAL, uses_of
 from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.coordinator.requests.request import NOBODY, Request
+from trio_dynomite.coordinator.requests.ticket import Ticket
 from trio_dynomite.coordinator.routing.levels import UNREACHABLE
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.replies import error
@@ -60,6 +61,7 @@ class Served(Answer):
     """The group's deadline."""
     lanes: Lanes | None = None
     """Where its requests wait, if one of them or an earlier one of its lane does."""
+    ticket: Ticket | None = None
 
     def done(self, reply: Any) -> None:
         """Answer the group's only request. None: nothing was done, because this node cannot serve it."""
@@ -122,6 +124,8 @@ class Serving:
             requests, lane, again, until_ms = group.requests, group.lane, group.again, group.until_ms
             options = (group.read_level, group.write_level, group.resp)
             answer = Served(acceptor, group.number, lane=lane, again=again)
+            if group.ticket:
+                answer.ticket = Ticket(group.ticket, acceptor, self.roster.revoked)
             late_ms = self.turn.steady_ms - until_ms
             if 0 <= late_ms < _JUST_MS and not _was_busy(self.roster):
                 # An answer, and no refusal, which would hold up those behind it until they are late as well.
@@ -131,6 +135,7 @@ class Serving:
             if (
                 is_early
                 or late_ms >= 0
+                or group.ticket in self.roster.revoked
                 or refused.get(lane, -1) >= again
                 or self._is_misrouted(acceptor, group)
             ):
@@ -177,7 +182,7 @@ class Serving:
 
     def run(
         self,
-        answer: Answer,
+        answer: Served,
         options: tuple[Level, Level, int, Lanes | None],
         args: list[bytes],
         until_s: float = 0.0,
@@ -194,7 +199,7 @@ class Serving:
         before = self.router.keyspace.clock.last
         if spec.write and spec.blocking is None:
             answer.acceptor.writing.add(answer)
-        request = Request(spec, args, *options, answer, deadline_s=until_s)
+        request = Request(spec, args, *options, answer, deadline_s=until_s, ticket=answer.ticket)
         reply = self.router.submit(spec, args, request)
         answer.made(before)
         if reply is not None:
@@ -223,13 +228,14 @@ class Serving:
         is_apart = need < 0 or self.router.keyspace.store.capabilities.is_remote
         here = Here(answer, 0, *options)
         if bundles is not None and need >= 0:
-            ran = bundles.run(replica_set, options, requests)
+            ran = bundles.run(replica_set, options, requests, answer.ticket)
             answer.made(before)
             if len(ran.replies) == len(requests):
                 ran.promise(partial(answer.have, 0))
                 return True
             ran.promise(here.follow(len(ran.replies)))
         for args in requests[len(here.replies) :]:
+            here.ticket = answer.ticket and answer.ticket.of(len(here.replies))
             if (lanes := self._lanes_for(answer, args)) is not None or is_apart:
                 here.run_apart(self.router, spec_of(args), args, lanes, answer.until_s)
             else:

@@ -36,6 +36,7 @@ from trio_dynomite.coordinator.locks.search import Search, StandIns
 from trio_dynomite.coordinator.requests.internal_commands import BEHIND, COMPARE, inner_of, note_passed
 from trio_dynomite.coordinator.requests.request import ReplyTo, Request, over_limit
 from trio_dynomite.coordinator.requests.router import ask
+from trio_dynomite.coordinator.requests.ticket import UNDONE
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.calls import Recall
 from trio_dynomite.protocol.replies import error, is_error
@@ -377,7 +378,9 @@ class TxnCoordinator:
     def _still_waits(self, one: Job | Recalled) -> bool:
         now_s = self.router.turn.mono_s
         if isinstance(one, Job):
-            if now_s >= one.deadline_s:
+            if one.ticket is not None and one.ticket.is_void:
+                one.done(UNDONE)
+            elif now_s >= one.deadline_s:
                 one.expire()
             elif one.is_extended and one.is_unheard:  # its client has an error, and may go on
                 one.done(NOT_LOCKED)
@@ -393,7 +396,7 @@ class TxnCoordinator:
         """Run what can run, in order, then commit it and call the participants."""
         queue, self._queue = deque(self._queue), []
         behind, names, collecting = set[bytes](), set[bytes](), list[Job]()
-        done: list[tuple[Waiter, Level, Run]] = []
+        done: list[tuple[Waiter, Job, Run]] = []
         searching: list[Job] = []
         while queue:
             if not self._still_waits(one := queue.popleft()):
@@ -420,6 +423,9 @@ class TxnCoordinator:
                 behind.update(one.keys)
         if done or ledger.has_news:
             ledger.commit(partial(self._committed, done))
+        for _, job, run in done:
+            if job.ticket is not None:
+                job.ticket.record(ledger.commit_log.replica_set.batch, [run.reply])
         self._window = WINDOW // (len(collecting) or 1) or 1
         ledger.call_participants(self._numbers, Needed(behind, collecting) if collecting else behind)
 
@@ -445,7 +451,7 @@ class TxnCoordinator:
         return not job.is_waiting
 
     def _run(
-        self, ledger: Ledger, job: Job, later: Iterable[Job | Recalled], done: list[tuple[Waiter, Level, Run]]
+        self, ledger: Ledger, job: Job, later: Iterable[Job | Recalled], done: list[tuple[Waiter, Job, Run]]
     ) -> bool:
         """Run a request if it has its keys. Return whether it is over."""
         if job.after and job.after not in self.router.keyspace.passed:
@@ -498,7 +504,7 @@ class TxnCoordinator:
             return True
         ledger.add(run)
         note_passed(self.router.keyspace, job.name)
-        done.append((job.wait(), job.write_level, run))
+        done.append((job.wait(), job, run))
         self._stay_alive(job)
         job.args, job.keys = [], {}  # its deadline keeps this object for a while
         return True
@@ -569,12 +575,12 @@ class TxnCoordinator:
             if job.search.note(depth, now_s) and is_slow:
                 self.post.note_progress(job.since_s)
 
-    def _committed(self, done: list[tuple[Waiter, Level, Run]], failure: bytes) -> None:
-        for waiter, level, run in done:
+    def _committed(self, done: list[tuple[Waiter, Job, Run]], failure: bytes) -> None:
+        for waiter, job, run in done:
             if failure:
                 waiter.done(failure)
             else:
-                self._answer(waiter, level, run)
+                self._answer(waiter, job.write_level, run)
 
     def _answer(self, waiter: Waiter, level: Level, run: Run) -> None:
         """Publish the events and messages of a committed request, and answer it."""

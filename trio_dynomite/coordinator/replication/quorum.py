@@ -25,6 +25,7 @@ from trio_dynomite.coordinator.requests.internal_commands import (
     TRY_READING,
 )
 from trio_dynomite.coordinator.requests.request import ReplyTo, Request, over_limit
+from trio_dynomite.coordinator.requests.ticket import UNDONE, ticket_of
 from trio_dynomite.coordinator.routing.term import Term
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.calls import CheckToken
@@ -276,6 +277,8 @@ class Confirmation(WriteReply):
     A new ring ends the comparison, and the command cannot run again, because the client's later commands may
     have run. The replicas then judge it like the last writes before a switch: by its primary's token."""
 
+    has_ticket: bool = field(default=False, kw_only=True)
+    """If so, its client's node knows whether it may run again."""
     _tokens: list[tuple[Link, int]] = field(init=False)
     """Those of the replicas that accepted this node when the write ran."""
 
@@ -317,7 +320,7 @@ class Confirmation(WriteReply):
 
         verdicts.waiting.append((replica_set.others_needed, ReplyTo(note), b""))
         for link, token in self._tokens:  # ahead of the sync that ends these tokens
-            link.ask_ahead(CheckToken(token, self.keys), partial(_count_verdict, verdicts))
+            link.ask_ahead(CheckToken(token, self.keys), verdicts.count)
         self.comparing.uncommitted.hold_keys(self.keys, partial(note, False), partial(note, True))
 
     def _finish(self, reply: bytes) -> None:
@@ -326,14 +329,7 @@ class Confirmation(WriteReply):
 
     def failure(self, reason: str) -> bytes:
         """Return an error: nothing was changed."""
-        return nothing_done(reason)
-
-
-def _count_verdict(verdicts: Batch, counts: object, clock: int = 0) -> None:
-    if counts is True:
-        verdicts.acked()
-    else:
-        verdicts.lost()
+        return UNDONE if self.has_ticket else nothing_done(reason)
 
 
 @define(eq=False)
@@ -442,6 +438,8 @@ class Quorums:
         self.comparing.uncommitted.mark_quorum(batch, first)
         if not reply:
             return reply
+        if (ticket := ticket_of(caller)) is not None:
+            ticket.record(batch, [reply])
         announcer = self.messages.announcer(messages, reply) if messages else None
         if batch.effects:
             now = self._verify(replica_set, spec, args, caller, reply, announcer, batch)
@@ -532,7 +530,7 @@ class Quorums:
         confirmation = Confirmation(
             self.comparing, replica_set, caller.write_level, keys, term=replica_set.succession.term
         )
-        confirmation.reply = reply
+        confirmation.reply, confirmation.has_ticket = reply, ticket_of(caller) is not None
         waiter = _waiter(caller, announcer)
         if (others := self.executor.listed_in_turn.get(replica_set)) is not None:
             terms = [self.term_of(one) for one in (replica_set, *others)]
@@ -541,7 +539,7 @@ class Quorums:
         return None
 
     def _answer_after_list(self, terms: list[Term], level: Level, waiter: Waiter, reply: bytes) -> None:
-        if is_failure(reply):
+        if is_failure(reply) or reply == UNDONE:
             waiter.done(reply)
         else:
             refusal = nothing_done(no_list(level, "these keys"))

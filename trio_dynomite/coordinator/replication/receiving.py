@@ -42,13 +42,14 @@ class Receiver:
 
     def counts(self, token: int, effects: Flat) -> bool:
         """Whether the sender of a frame was a valid primary."""
-        return bool(effects) and self._counts_on(token, self._replica_sets_of_frame(token, effects))
+        return bool(effects) and self.counts_on(token, self._replica_sets_of_frame(token, effects))
 
     def check_token(self, call: CheckToken) -> bool:
         """Like `counts`, for a write that has no effects."""
-        return self._counts_on(call.token, self.table.of_keys(call.keys))
+        return self.counts_on(call.token, self.table.of_keys(call.keys))
 
-    def _counts_on(self, token: int, replica_sets: list[ReplicaSet]) -> bool:
+    def counts_on(self, token: int, replica_sets: list[ReplicaSet]) -> bool:
+        """Whether a token is that of a valid primary of these replica sets."""
         if token > self.own.view_number:
             return False
         return all(
@@ -76,6 +77,8 @@ class Receiver:
             return
         effects, guard, terms = sent.effects, sent.guard, self.unconfirmed.tails.terms
         replica_sets, clock = self._replica_sets_of_frame(token, effects), newest_clock(effects)
+        if sent.replies is not None:
+            self.unconfirmed.tails.replies.add(peer.node.id, sent.replies)
         for replica_set in replica_sets:
             terms.accepted(replica_set, peer, token, clock)
             if sent.origin == peer.node.id and not has_gaps:

@@ -48,6 +48,7 @@ from trio_dynomite.cluster.links.link import LOST
 from trio_dynomite.cluster.liveness.peer import Liveness
 from trio_dynomite.cluster.recovery.syncs import Syncs
 from trio_dynomite.cluster.replication.conflicts import Conflicts
+from trio_dynomite.coordinator.replication.reply_log import ReplyLog
 from trio_dynomite.coordinator.replication.rollback import Rollback
 from trio_dynomite.coordinator.replication.tail import RACKS, UncommittedTail
 from trio_dynomite.coordinator.routing.joint_quorum import lacking_for_quorum
@@ -87,6 +88,7 @@ class UncommittedTails:
     conflicts: Conflicts
     table: RoutingTable
     terms: Terms
+    replies: ReplyLog
     open: list[UncommittedTail] = field(factory=list)
     has_changed: bool = False
     """Whether they must be stored."""
@@ -450,6 +452,7 @@ class UncommittedTails:
     def _roll_back(self, tail: UncommittedTail, keys: Iterable[bytes], copies: list[Flat]) -> None:
         """Replace the records of these keys by the merge of other replicas' records."""
         self.terms.has_rolled_back(tail)
+        self.replies.note_rollback(tail.author or self.roster.node.id)
         store, keyspace = self.roster.store, self.roster.keyspace
         slots = {key: store.slot_of(key) for key in keys}
         for key, slot in slots.items():

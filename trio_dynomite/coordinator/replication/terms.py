@@ -129,10 +129,14 @@ class Terms:
         """The length of a lease, as a difference of clocks."""
         return int(self.roster.settings.lease_s * 1000) << COUNTER_BITS
 
+    def wrote(self, replica_set: ReplicaSet, clock: int) -> None:
+        """Refuse the writes in doubt of the primaries before this clock, as after a quorum write here."""
+        self._raise(self._written, replica_set.spans, self.roster.node.id, clock)
+        self.has_changed = True
+
     def overrule(self, replica_set: ReplicaSet) -> None:
         """Let all replicas refuse the writes in doubt of former primaries, as after a quorum write."""
-        self._raise(self._written, replica_set.spans, self.roster.node.id, self._now())
-        self.has_changed = True
+        self.wrote(replica_set, self._now())
         self.roster.broadcasts.send_each(self.roster.neighbours.chosen, Share(TERMS, self.written()))
 
     def last_committed(self, replica_set: ReplicaSet) -> int:

@@ -21,15 +21,23 @@ from typing import TYPE_CHECKING, Any
 from attrs import define, field
 
 from trio_dynomite.cluster.links.frame_queue import keys_of
-from trio_dynomite.cluster.links.packed import encode_effects
+from trio_dynomite.cluster.links.packed import encode_effects, raw
 from trio_dynomite.cluster.replication.batch import Batch, non_quorum_keys, quorum_keys
 from trio_dynomite.coordinator.replication.gate import Act, WriteGate
 from trio_dynomite.coordinator.replication.tail import RACKS, UncommittedTail
 from trio_dynomite.data.effect import FIELDS, Flat, newest_clock, selected
 from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.calls import AwaitCommits, Confirm
-from trio_dynomite.protocol.frames import JOINT, QUORUM_FRAME, Ability, Condition, decode_body, encode_body
-from trio_dynomite.protocol.messages import Gap, Guard, Slots
+from trio_dynomite.protocol.frames import (
+    JOINT,
+    QUORUM_FRAME,
+    Ability,
+    Condition,
+    decode_body,
+    encode,
+    encode_body,
+)
+from trio_dynomite.protocol.messages import Gap, Guard, ReplyRecords, Slots
 from trio_dynomite.topology.divided import parts_beside
 
 if TYPE_CHECKING:
@@ -43,6 +51,8 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.routing.table import RoutingTable
 
 _NOT_ONLY_QUORUMS = ~int(Condition.ONLY_QUORUMS)
+_REPLIES_KEPT = 5
+"""For so many request timeouts. On an overloaded machine, a request has up to five."""
 
 
 @define(eq=False)
@@ -58,8 +68,8 @@ class Pending:
     """As in `UncommittedTail`."""
     spread: Callable[[Pending], None]
     """Sends it to the replicas that are not in `sent`."""
-    guard: bytes = b""
-    """With four racks or more, the `Guard` that precedes its frame."""
+    preface: bytes = b""
+    """The frames that precede its own: its `ReplyRecords`, and with four racks or more a `Guard`."""
     sent: dict[Peer, tuple[Link, int]] = field(factory=dict)
     """The replicas that it was sent to, with the link and token."""
     spared: tuple[bytes, ...] = ()
@@ -110,7 +120,7 @@ class UncommittedWrites(WriteGate):
     def __attrs_post_init__(self) -> None:
         able = self.roster.store.capabilities
         if able.is_scannable and able.has_stamps:  # caches cannot copy a primary's records
-            self.roster.own.flags |= int(Ability.QUORUM_FRAMES)
+            self.roster.own.flags |= Ability.QUORUM_FRAMES | Ability.TICKETS
         self.roster.broadcasts.listen_late(Confirm, self._on_confirm)
         self.roster.broadcasts.listen_late(AwaitCommits, self._on_await_commits)
 
@@ -132,7 +142,9 @@ class UncommittedWrites(WriteGate):
         pending = Pending(self, replica_set, batch, batch.effects, body, self._since(replica_set), spread)
         if len(replica_set.local_names) > RACKS:
             began = self.tails.terms.writing(replica_set, newest_clock(batch.effects))
-            pending.guard = Guard(began, batch.quorum_writes).encoded()
+            pending.preface = Guard(began, batch.quorum_writes).encoded()
+        if batch.reply_records and batch.quorum_writes:
+            pending.preface += self._record_replies(batch)
         self._pending.setdefault(replica_set, deque()).append(pending)
         # With one replica, this node is a majority only for what it has stored.
         if not (replica_set.is_in_doubt or self.roster.store.health.has_unstored):
@@ -144,6 +156,12 @@ class UncommittedWrites(WriteGate):
             if batch.outstanding < replica_set.others_needed:
                 batch.expire()
         return True
+
+    def _record_replies(self, batch: Batch) -> bytes:
+        records, batch.reply_records = batch.reply_records, []
+        frame = ReplyRecords(encode_body([(ticket, at, raw(replies)) for ticket, at, replies in records]))
+        self.tails.replies.add(self.roster.node.id, frame)
+        return encode(frame.kind, frame.body)
 
     def _since(self, replica_set: ReplicaSet) -> int:
         return max(replica_set.succession.ready_clock, self.tails.terms.last_committed(replica_set))
@@ -166,8 +184,8 @@ class UncommittedWrites(WriteGate):
                 pending.sent[peer] = way
                 token = peer.view_number | QUORUM_FRAME | (JOINT if pending.batch.is_joint else 0)
                 peer.link.wait_for_storage()
-                if pending.guard:
-                    peer.link.outbox.write(pending.guard)
+                if pending.preface:
+                    peer.link.outbox.write(pending.preface)
                 peer.link.send_effects(pending.body, batch, self.roster.node.id, pending.effects, token=token)
 
     def committed(self, last: Pending) -> None:
@@ -278,7 +296,7 @@ class UncommittedWrites(WriteGate):
 
     def hold_replica_set(self, replica_set: ReplicaSet, send: Act, again: Act) -> None:
         """Like `hold_keys`, for all keys of a replica set that is not in doubt."""
-        self._hold_all([replica_set], send, again)
+        self.hold_all([replica_set], send, again)
 
     def hold_page(self, peer: Peer, page: Slots, send: Act, again: Act) -> None:
         """Like `hold_keys`, for a page of a sync.
@@ -297,7 +315,7 @@ class UncommittedWrites(WriteGate):
         if keys := {key for tail in tails for key in tail.keys} | self._in_doubt(beside):
             page.effects = selected(page.effects, lambda one: one[2] not in keys)
             page.withheld = tuple(sorted(set(map(self.roster.store.slot_of, keys))))
-        self._hold_all(list(dict.fromkeys([*replica_sets, *beside.values()])), send, again)
+        self.hold_all(list(dict.fromkeys([*replica_sets, *beside.values()])), send, again)
 
     def hold_answer(self, peer: Peer, answer: Callable[[Any], None], value: Any) -> None:
         """Answer a call with any records of the slots of `peer`, or with None if they are in doubt."""
@@ -306,7 +324,7 @@ class UncommittedWrites(WriteGate):
             answer(None)
         else:
             replica_sets = list(dict.fromkeys([*replica_sets, *beside.values()]))
-            self._hold_all(replica_sets, partial(answer, value), partial(answer, None))
+            self.hold_all(replica_sets, partial(answer, value), partial(answer, None))
 
     def _shared(self, peer: Peer) -> list[ReplicaSet]:
         is_moving = self.table.is_changing
@@ -324,7 +342,8 @@ class UncommittedWrites(WriteGate):
         tails, slot_of = self.tails.on(parts.values()), self.roster.store.slot_of
         return {key for tail in tails for key in tail.keys if slot_of(key) in slots}
 
-    def _hold_all(self, replica_sets: list[ReplicaSet], send: Act, again: Act) -> None:
+    def hold_all(self, replica_sets: list[ReplicaSet], send: Act, again: Act) -> None:
+        """Like `hold_replica_set`, for several replica sets."""
         self._hold(replica_sets, [one for one in replica_sets if one.has_unconfirmed], send, again)
 
     def _hold(
@@ -379,6 +398,7 @@ class UncommittedWrites(WriteGate):
         if self._is_open:
             return
         store, self._is_open = self.roster.store, True
+        self.tails.replies.began_s = self.roster.turn.mono_s
         if stored := store.metadata.uncommitted():
             tails, terms, *more = decode_body(stored)
             if more and more[0]:
@@ -413,6 +433,10 @@ class UncommittedWrites(WriteGate):
         """Do the periodic work. Keys that are committed by now are removed from storage."""
         self.tails.terms.tick()
         self.tails.tick()
+        self.tails.replies.drop_before(
+            self.roster.turn.mono_s - _REPLIES_KEPT * self.roster.settings.request_s
+        )
+        self.roster.revoked.expire(self.roster.turn.mono_s)
         self.unconfirmed.ask()
         self.tails.has_changed |= self._has_stored_keys and not self._has_keys
         rollback_log = self.roster.store.rollback_log

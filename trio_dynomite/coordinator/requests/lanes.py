@@ -60,6 +60,8 @@ class Lane:
     """The connection on which they were sent."""
     under_way: int = 0
     """Ordered requests without a reply."""
+    last_run: int = 0
+    """The order of its last request that has run on another node. No earlier write may run after it."""
     waiting: deque[Waiting] = field(factory=deque)
     waits_here: tuple[Waiting, ...] = ()
     """The held requests that no later one overtakes (`Forwarder.hold`)."""

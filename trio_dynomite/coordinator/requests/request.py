@@ -12,6 +12,7 @@ from attrs import define, field, frozen
 from trio_dynomite.cluster.links.acceptor import Answer
 from trio_dynomite.cluster.replication.batch import Batch, Waiter
 from trio_dynomite.commands.spec import CommandSpec
+from trio_dynomite.coordinator.requests.ticket import Ticket, ticket_of
 from trio_dynomite.data.stamp import NODE_BITS
 from trio_dynomite.model import Level
 
@@ -93,6 +94,8 @@ class Request:
     """Monotonic time; 0: not set yet."""
     until_ms: float = field(default=inf, kw_only=True)
     """The deadline that its client has set for writes, as in `Lanes`."""
+    ticket: Ticket | None = field(default=None, kw_only=True)
+    """Set if another node has sent it with one."""
     order: int = 0
     """Its place in the order of its client's requests; 0: it has not waited."""
     size: int = 0
@@ -120,6 +123,7 @@ class Request:
             waiter,
             deadline_s=deadline_s,
             until_ms=until_ms,
+            ticket=ticket_of(caller),
             **more,
         )
 

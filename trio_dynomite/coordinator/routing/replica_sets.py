@@ -170,6 +170,8 @@ class ReplicaSet:
             self.sent = Batch()  # this node may have writes that no other replica has
         elif not self.is_ready:
             self.batch.is_urgent = True  # it must leave while the replicas still take its token
+            if not self.batch.effects:  # a frame of the next term would not confirm these replies
+                self.batch.reply_records.clear()
         self.note()
 
     def _is_accepted(self) -> bool:

@@ -1,0 +1,58 @@
+"""Decide from the testimonies of its replicas what has become of a request whose ticket is revoked."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+
+from attrs import frozen
+
+from trio_dynomite.coordinator.requests.ticket import UNDONE
+from trio_dynomite.protocol.calls import Testimony
+
+_RACKS_MIN = 3
+"""With fewer, a primary sends no records, and keeps its writes in any case."""
+
+
+@frozen
+class Evidence:
+    """A testimony, in the time of the node that has asked for it (`Turn.steady_ms`)."""
+
+    replies: Mapping[tuple[int, int], bytes | None]
+    """For each ticket and place with a record, the reply. None: the write may be gone."""
+    since_ms: float
+    offered_ms: float
+
+    @classmethod
+    def of(cls, testimony: Testimony, now_ms: float) -> Evidence:
+        """Read a testimony that has just come. Its time under way makes it prove less, never more."""
+        replies = {
+            (ticket, at): reply if is_kept else None
+            for ticket, first, each, is_kept in sorted(testimony.records, key=lambda record: record[3])
+            for at, reply in enumerate(each, first)
+        }
+        return cls(replies, now_ms - 1000 * testimony.complete_s, now_ms - 1000 * testimony.unoffered_s)
+
+
+def outcome_of(
+    request: tuple[int, int],
+    sent_ms: float,
+    primary: str,
+    replica_sets: Collection[Collection[str]],
+    evidence: Mapping[str, Evidence],
+) -> bytes | None:
+    """Return the reply of a request that has survived, UNDONE if it has not, and None if that is open.
+
+    `request` is its ticket and place. `replica_sets` are all on which `primary` can have run it."""
+    if reply := next(filter(None, [one.replies.get(request) for one in evidence.values()]), None):
+        return reply
+    if min(map(len, replica_sets)) < _RACKS_MIN:
+        return None
+    never_got = {
+        name for name, one in evidence.items() if one.since_ms < sent_ms and request not in one.replies
+    }
+    others = {name for names in replica_sets for name in names} - {primary}
+    if primary in never_got or others <= never_got:
+        return UNDONE
+    # A replica that has got the write may have offered it to these.
+    may_have = others - {name for name in never_got if evidence[name].offered_ms < sent_ms}
+    return UNDONE if 2 * (1 + len(may_have)) <= min(map(len, replica_sets)) else None

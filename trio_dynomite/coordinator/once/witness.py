@@ -1,0 +1,39 @@
+"""Tell an inquiry which reply records this node has."""
+
+from __future__ import annotations
+
+from functools import partial
+
+from attrs import define
+
+from trio_dynomite.cluster.links.broadcast import Reply
+from trio_dynomite.cluster.roster import Roster
+from trio_dynomite.coordinator.replication.uncommitted import UncommittedWrites
+from trio_dynomite.protocol.calls import AskReplies
+
+
+@define(eq=False)
+class Witness:
+    """The testimonies of one node."""
+
+    roster: Roster
+    uncommitted: UncommittedWrites
+
+    def __attrs_post_init__(self) -> None:
+        self.roster.broadcasts.listen_late(
+            AskReplies, lambda acceptor, call, answer: self.testify(call, answer)
+        )
+
+    def testify(self, call: AskReplies, answer: Reply) -> None:
+        """Answer when all writes here so far are committed; None if some are in doubt or not stored."""
+        roster, tails = self.roster, self.uncommitted.tails
+        replica_sets = self.uncommitted.table.of_spans(call.spans)
+        roster.revoked.add(call.primary, call.tickets, roster.turn.mono_s)  # this node may be that primary
+
+        def committed() -> None:
+            is_open = tails.on(replica_sets) or roster.store.health.has_unstored
+            answer(
+                None if is_open else tails.replies.testimony(call.primary, set(call.tickets), call.within_s)
+            )
+
+        self.uncommitted.hold_all(replica_sets, committed, partial(answer, None))

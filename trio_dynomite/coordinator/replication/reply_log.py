@@ -1,0 +1,88 @@
+"""The reply records that a node has of each primary, itself included. They stay encoded until an inquiry."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Container, Iterator
+from itertools import takewhile
+from math import inf
+
+from attrs import define, field
+
+from trio_dynomite.protocol.calls import Testimony
+from trio_dynomite.protocol.frames import decode_array
+from trio_dynomite.protocol.messages import ReplyRecords
+from trio_dynomite.turn import Turn
+
+_BYTES_MAX = 16 << 20
+"""For each primary. One that fails sends no more, so its last records stay however busy the others are."""
+_BYTES_A_FRAME = 200
+"""What Python needs beside the records."""
+
+
+@define(eq=False)
+class _Log:
+    """The records of one primary. All times are monotonic."""
+
+    since_s: float
+    """It has the records of all writes that this node got from the primary after this time."""
+    offered_s: float = -inf
+    """When another replica last gave it writes of the primary."""
+    rolled_back_s: float = -inf
+    frames: deque[tuple[float, ReplyRecords]] = field(factory=deque)
+    size: int = 0
+
+    def drop_oldest(self) -> None:
+        at_s, frame = self.frames.popleft()
+        self.since_s = max(self.since_s, at_s)
+        self.size -= len(frame.body) + _BYTES_A_FRAME
+
+    def find(self, tickets: Container[int], after_s: float) -> Iterator[tuple[int, int, list[bytes], bool]]:
+        for at_s, frame in takewhile(lambda one: one[0] >= after_s, reversed(self.frames)):
+            for ticket, at, replies in decode_array(frame.body):
+                if ticket in tickets:
+                    yield ticket, at, replies, at_s > self.rolled_back_s and not frame.has_gaps
+
+
+@define(eq=False)
+class ReplyLog:
+    """The reply records of one node."""
+
+    turn: Turn
+    began_s: float = inf
+    """When this run began to take frames."""
+    _logs: dict[int, _Log] = field(factory=dict)
+
+    def _of(self, primary: int) -> _Log:
+        return self._logs.get(primary) or self._logs.setdefault(primary, _Log(-inf))
+
+    def add(self, primary: int, frame: ReplyRecords) -> None:
+        """Keep the records of a quorum frame that this node has sent or merged."""
+        log = self._of(primary)
+        while log.size > _BYTES_MAX:
+            log.drop_oldest()
+        log.frames.append((self.turn.mono_s, frame))
+        log.size += len(frame.body) + _BYTES_A_FRAME
+
+    def note_offer(self, primary: int, *, is_its_own: bool) -> None:
+        """Note that this node has accepted writes in doubt, from their primary or from another replica."""
+        if is_its_own:
+            self._of(primary).since_s = self.turn.mono_s
+        else:
+            self._of(primary).offered_s = self.turn.mono_s
+
+    def note_rollback(self, primary: int) -> None:
+        """Note that some writes of this primary so far are gone."""
+        self._of(primary).rolled_back_s = self.turn.mono_s
+
+    def drop_before(self, then_s: float) -> None:
+        """Forget the records for which no request waits any more."""
+        for log in self._logs.values():
+            while log.frames and log.frames[0][0] < then_s:
+                log.drop_oldest()
+
+    def testimony(self, primary: int, tickets: Container[int], within_s: float) -> Testimony:
+        """Return what the frames of the last seconds say about some tickets."""
+        log, now_s = self._of(primary), self.turn.mono_s
+        since_s = max(self.began_s, log.since_s, now_s - within_s)
+        return Testimony(list(log.find(tickets, now_s - within_s)), now_s - since_s, now_s - log.offered_s)

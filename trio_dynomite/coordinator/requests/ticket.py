@@ -1,0 +1,55 @@
+"""A ticket lets a forwarded request run once. `coordinator/once/` has the rules."""
+
+from __future__ import annotations
+
+from collections.abc import Container, Sequence
+from typing import TYPE_CHECKING
+
+from attrs import define
+
+from trio_dynomite.cluster.links.packed import size_of
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.links.acceptor import Acceptor
+    from trio_dynomite.cluster.replication.batch import Batch
+
+UNDONE = b"!undone\r\n"
+"""In place of the reply to a request with a ticket: it has changed nothing, and may be sent again."""
+_IDLE_MAX, _IDLE_BYTES = 256, 4096
+"""So many records of up to this size wait for a frame, although their requests have changed nothing."""
+
+
+@define(eq=False)
+class Ticket:
+    """The ticket of a group, as one of its requests has it at the primary."""
+
+    number: int
+    acceptor: Acceptor
+    revoked: Container[int]
+    at: int = 0
+    """The place of the request in its group."""
+
+    @property
+    def is_void(self) -> bool:
+        """Whether the request must not start, because its sender may send it again."""
+        return self.acceptor.is_closed or self.number in self.revoked
+
+    def of(self, at: int) -> Ticket:
+        """Return the ticket of another request of the group."""
+        return Ticket(self.number, self.acceptor, self.revoked, at)
+
+    def record(self, batch: Batch, replies: Sequence[bytes]) -> None:
+        """Send the replies from this request on with the batch that has their effects.
+
+        A request without effects needs its record if a later write survives: it cannot run after that."""
+        records = batch.reply_records
+        if not batch.effects:
+            if size_of(replies) > _IDLE_BYTES:
+                return
+            del records[:-_IDLE_MAX]
+        records.append((self.number, self.at, replies))
+
+
+def ticket_of(caller: object) -> Ticket | None:
+    """Return the ticket of a request. This node's own clients have none."""
+    return getattr(caller, "ticket", None)

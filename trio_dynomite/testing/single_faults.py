@@ -1,0 +1,159 @@
+"""One fault under load. Clients of the other nodes must get no error, and exactly the replies of one Redis.
+
+Each worker has its own keys and one connection, so it knows every reply in advance. A write that is lost,
+runs twice or runs out of order changes one of them.
+"""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Callable, Mapping
+from itertools import count
+from types import MappingProxyType
+from typing import Any
+
+from attrs import define, field
+
+from trio_dynomite.testing.machine import Storage
+from trio_dynomite.testing.sim_client import Command
+from trio_dynomite.testing.sim_cluster import QUORUM, SimCluster
+
+FAULTS = ("kill", "power", "pause", "isolate", "cut", "cut-one-way", "reset", "drain", "join")
+DOWN_AFTER_S = 1.0
+"""That of the simulator."""
+_DECLARED = "redis.call('RPUSH', KEYS[2], 'x'); return redis.call('INCR', KEYS[1])"
+_UNDECLARED = "redis.call('INCR', KEYS[1]); return redis.call('INCR', ARGV[1])"
+Round = list[tuple[Command, Any]]
+"""A pipeline, and its replies."""
+
+
+def _transaction(one: str, other: str, number: int) -> Round:
+    queued: Round = [(f"INCR {one}", "QUEUED"), (f"RPUSH {other} x", "QUEUED")]
+    return [("MULTI", "OK"), *queued, ("EXEC", [number, number])]
+
+
+_WORK: Mapping[str, Callable[[str, int], Round]] = MappingProxyType(
+    {
+        "counter": lambda key, n: [(f"INCR {key}", n)],
+        "pipeline": lambda key, n: [(f"INCR {key}{at % 2}", 2 * n - 1 + at // 2) for at in range(4)],
+        "read": lambda key, n: [(f"SET {key} {n}", "OK"), (f"GET {key}", str(n))],
+        "queue": lambda key, n: [(f"LPOP {key}", None), (f"RPUSH {key} {n}", 1), (f"LPOP {key}", str(n))],
+        "lock": lambda key, n: [[(f"DEL {key}", 1)], [(f"SETNX {key} x", 1)], [(f"SETNX {key} y", 0)]][n % 3],
+        "blocking": lambda key, n: [(f"RPUSH {key} {n}", 1), (f"BLPOP {key} 0", [key, str(n)])],
+        "split": lambda key, n: [(f"MSET {key}a 1 {key}b 1", "OK"), (f"DEL {key}a {key}b", 2)],
+        "transaction": lambda key, n: _transaction(f"{{{key}}}a", f"{{{key}}}b", n),
+        "watch": lambda key, n: [(f"WATCH {{{key}}}a", "OK"), *_transaction(f"{{{key}}}a", f"{{{key}}}b", n)],
+        "cross-shard": lambda key, n: [*_transaction(f"{key}a", f"{key}b", n), (f"INCRBY {key}a 0", n)],
+        "script": lambda key, n: [(["EVAL", _DECLARED, 2, f"{{{key}}}a", f"{{{key}}}b"], n)],
+        "undeclared": lambda key, n: [(["EVAL", _UNDECLARED, 1, f"{key}a", f"{key}b"], n)],
+    }
+)
+
+
+@define(eq=False, repr=False)
+class _Load:
+    """The workers. They hurry around each event, which must meet requests at all their stages."""
+
+    cluster: SimCluster
+    rng: random.Random
+    wrong: list[str] = field(factory=list)
+    stall_s: float = 0.0
+    _resting: list[Callable[[], None]] = field(factory=list)
+    _workers: int = 0
+    _hurries_until_s: float = 0.0
+
+    def add(self, node: str, level: str, kind: str) -> None:
+        client, key, numbers = self.cluster.connect(node, level), f"k{self.rng.randrange(10**9)}", count(1)
+
+        def work() -> None:
+            sent_s, (commands, expected) = (
+                self.cluster.now_s,
+                zip(*_WORK[kind](key, next(numbers)), strict=True),
+            )
+
+            def replied(replies: list[Any]) -> None:
+                self.stall_s = max(self.stall_s, self.cluster.now_s - sent_s)
+                if replies != list(expected):
+                    self.wrong.append(
+                        f"{self.cluster.now_s:.3f} {node} {commands}: {replies}, not {expected}"
+                    )
+                elif self.cluster.now_s < self._hurries_until_s:
+                    self.cluster.after(self.rng.uniform(0, 0.002), work)
+                else:
+                    self._resting.append(work)
+
+            client.send(*commands, then=replied)
+
+        self._resting.append(work)
+        self._workers += 1
+
+    def run(self, seconds: float, *, hurries: bool = False) -> None:
+        end_s = self.cluster.now_s + seconds
+        self._hurries_until_s = end_s if hurries else 0.0
+        while self.cluster.now_s < end_s:
+            resting, self._resting = self._resting, []
+            for work in resting:
+                self.cluster.after(self.rng.uniform(0, min(seconds, 0.1)), work)
+            self.cluster.wait(min(seconds, 0.1))
+
+    def finish(self) -> None:
+        self.cluster.wait_until(lambda: len(self._resting) + len(self.wrong) == self._workers)
+
+
+def _strike(cluster: SimCluster, fault: str, victim: str, other: str) -> None:
+    match fault:
+        case "kill" | "power":
+            cluster.kill(victim, power=fault == "power")
+        case "pause":
+            cluster.pause(victim)
+        case "isolate":
+            cluster.isolate(victim)
+        case "cut" | "cut-one-way":
+            cluster.cut(victim, other, is_one_way=fault != "cut")
+        case "reset":
+            cluster.reset_connections(f"{victim} {other}")
+        case "drain":
+            assert "error" not in cluster.admin(victim, "/api/drain")
+            cluster.stop(victim)
+        case "join":
+            cluster.edit(" ".join([*cluster.nodes, f"{victim[0]}9"]))
+            cluster.reload()
+            cluster.start()
+
+
+def check_single_fault(
+    seed: int, fault: str = "", nodes: str = "", storage: Storage | None = None, level: str = QUORUM
+) -> float:
+    """Fail if the fault or its end shows in a reply. Return the longest stall. The seed draws the rest."""
+    rng = random.Random(f"single fault {seed}")
+    fault = fault or rng.choice(FAULTS)
+    nodes = nodes or rng.choice(["a1 b1 c1", *["a1 a2 b1 b2 c1 c2"] * 3, "a1 b1 c1 d1", "a1 b1 c1 d1 e1"])
+    storages: list[Storage] = ["memory", "memory", "disk", "redis"]
+    storage = storage or rng.choice(storages)
+    settings = {"consistency.read": level, "consistency.write": level}
+    cluster = SimCluster.started(
+        nodes, storage=storage, settings=settings, seed=seed, has_core=rng.random() < 0.7
+    )
+    load, (victim, other) = _Load(cluster, rng), rng.sample(cluster.nodes, 2)
+    is_spared = fault in ("cut", "cut-one-way", "reset", "join")
+    for kind in [*_WORK] * 2:
+        load.add(rng.choice([name for name in cluster.nodes if is_spared or name != victim]), level, kind)
+    load.run(0.5)
+    load.run(0.04, hurries=True)
+    cluster.log.append(f"{cluster.now_s:9.4f} FAULT {fault} {victim} {other}")
+    _strike(cluster, fault, victim, other)
+    load.run(rng.uniform(0.5, 2.5) * DOWN_AFTER_S)
+    cluster.log.append(f"{cluster.now_s:9.4f} FAULT ends")
+    cluster.heal()
+    cluster.resume()
+    cluster.start()
+    load.run(1.5)
+    load.finish()
+    cluster.wait_settled()
+    load.run(0.1)  # shows a first attempt that has come back
+    load.finish()
+    if load.wrong:
+        failure = AssertionError(f"seed {seed}: {fault} {victim} of {nodes} with {storage}: {load.wrong[0]}")
+        failure.add_note("\n".join([*load.wrong[1:], *cluster.log[-80:]]))
+        raise failure
+    return load.stall_s
