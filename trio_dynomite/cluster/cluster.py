@@ -19,6 +19,7 @@ from trio_dynomite.cluster.connections.handshake import Handshake
 from trio_dynomite.cluster.connections.heartbeats import Heartbeats
 from trio_dynomite.cluster.connections.incoming import Callers
 from trio_dynomite.cluster.connections.outgoing import Dialer
+from trio_dynomite.cluster.connections.tunnels import Tunnels
 from trio_dynomite.cluster.identity import Identity
 from trio_dynomite.cluster.links.clocks import Clocks
 from trio_dynomite.cluster.links.refusals import Refusals
@@ -126,12 +127,16 @@ class Cluster:
         self.strangers = Strangers(
             Refusals(roster.turn, roster.log), roster.settings.down_after_s, STRANGERS_MAX + len(roster.peers)
         )
+        self.tunnels = tunnels = Tunnels(roster)
         talk = self.handshake, self.heartbeats
-        self.dialer = Dialer(roster, *talk, detector, self.leases, timekeeper, self.lag, self._link_opened)
+        self.dialer = Dialer(
+            roster, *talk, detector, self.leases, timekeeper, self.lag, tunnels, self._link_opened
+        )
         records = partial(RecordServer, roster, self.data_ring, self.horizons, self.delivery)
         self.callers = Callers(
-            roster, self.strangers, *talk, timekeeper, self.rhythm, self.lag, self.delivery, records
+            roster, self.strangers, *talk, timekeeper, self.rhythm, self.lag, self.delivery, tunnels, records
         )
+        tunnels.open_link, tunnels.accept = self.dialer.open_link, self.callers.accept_tunnel
 
     def keep(self) -> None:
         """Store what the parts know about this node's data."""
@@ -194,6 +199,7 @@ class Cluster:
             self.losses.tick()
             self.cluster_id.tick()
             self.heartbeats.beat()
+            self.tunnels.beat()
         self.syncs.tick()
         self.delivery.tick(list(roster.awake))
         self.members.tick()

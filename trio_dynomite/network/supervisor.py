@@ -11,11 +11,13 @@ import random
 import socket
 from collections.abc import Callable
 from functools import partial
+from math import inf
 
 import trio
 from attrs import define, field
 
 from trio_dynomite.cluster.cluster import Cluster
+from trio_dynomite.cluster.connections.tunnels import Knocker
 from trio_dynomite.cluster.links.link import Link
 from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.network.calling import Caller, Line, UnprovenError
@@ -99,17 +101,18 @@ class Supervisor:
 
     async def _serve(self, line: Line) -> None:
         ended = trio.Event()
-        opened: list[Link] = []
+        opened: list[Link | Knocker] = []
 
         def open_link() -> None:
-            link = self.cluster.dialer.open_link(self.peer, line.pipe)
+            link = self.cluster.dialer.connected(self.peer, line.pipe)
             link.on_closed = ended.set
             line.open(link)
             opened.append(link)
 
         self._turn(open_link)
         try:
-            await ended.wait()
+            with trio.move_on_after(self.caller.timeout_s if isinstance(opened[0], Knocker) else inf):
+                await ended.wait()
         finally:
             self._turn(lambda: opened[0].close("closed by this node"))
         if opened[0].was_welcome:

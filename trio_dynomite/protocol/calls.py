@@ -243,6 +243,14 @@ class AllShared(NodeCall):
     name = b"all told"
 
 
+class Reaches(NodeCall):
+    """Asks whether a node could pass on a tunnel to this peer."""
+
+    name = b"reaches"
+
+    peer: str
+
+
 class AskUsers(NodeCall):
     """Asks for the name of each user, with the fields of its `Standing` (`access/standing.py`)."""
 

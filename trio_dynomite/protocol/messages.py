@@ -273,6 +273,33 @@ class Goodbye(Message):
     reason: str
 
 
+class OpenTunnel(Message):
+    """Opens a connection within this one (`connections/tunnels.py`). It needs `Ability.TUNNELS`."""
+
+    kind = Kind.TUNNEL
+
+    number: int
+    source: str
+    target: str
+
+
+class Tunnelled(Message):
+    """Bytes of that connection, in either direction. None ends it."""
+
+    kind = Kind.TUNNELLED
+
+    number: int
+    data: bytes | None
+
+
+class Knock(Message):
+    """Instead of `Hello`, tries whether data passes. The answer has a name; then the connection ends."""
+
+    kind = Kind.KNOCK
+
+    name: str = ""
+
+
 # Replication
 
 
@@ -575,10 +602,37 @@ def _by_kind(*forms: type[Message]) -> Mapping[int, type[Message]]:
 
 
 _REQUESTS = _by_kind(
-    Hello, AskMembers, Ping, Digest, Fetch, Deltas, SyncSlots, Groups, Run, Guard, ReplyRecords, Goodbye
+    Hello,
+    AskMembers,
+    Ping,
+    Digest,
+    Fetch,
+    Deltas,
+    SyncSlots,
+    Groups,
+    Run,
+    Guard,
+    ReplyRecords,
+    Goodbye,
+    OpenTunnel,
+    Tunnelled,
+    Knock,
 )
 _ANSWERS = _by_kind(
-    Welcome, MemberList, Refuse, Pong, Busy, Report, Gap, Digests, Records, Slots, Answers, Results, Goodbye
+    Welcome,
+    MemberList,
+    Refuse,
+    Pong,
+    Busy,
+    Report,
+    Gap,
+    Digests,
+    Records,
+    Slots,
+    Answers,
+    Results,
+    Goodbye,
+    Tunnelled,
 )
 _EFFECTS, _RELAY, _ACK = int(Kind.EFFECTS), int(Kind.RELAY), int(Kind.ACK)
 

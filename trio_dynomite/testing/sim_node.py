@@ -438,7 +438,7 @@ class SimNode:
                 self.simulation.network.send_datagram(self.name, other.name, receive)
 
     def _on_down(self, peer: Peer) -> None:
-        if peer.link is not None:
+        if peer.link is not None and not peer.link.via:
             peer.link.close("closed by this node")
 
     # The supervisor's part
@@ -463,7 +463,7 @@ class SimNode:
         callee = simulation.hosts.get(peer.node.host, peer.name)
         if peer.is_asleep:
             self._sleeping.add(peer)
-        elif peer.link is not None:
+        elif peer.link is not None and not peer.link.via:
             self._connect_later(peer, _RETRY_S)
         elif peer.node.host in simulation.hosts and self.coordinator.cluster.members.admission.is_displaced(
             peer
@@ -502,8 +502,7 @@ class SimNode:
             far.handler = other.coordinator.cluster.callers.accept(far)
 
         def open_link() -> None:
-            link = self.coordinator.cluster.dialer.open_link(peer, near)
-            near.handler = link
+            near.handler = self.coordinator.cluster.dialer.connected(peer, near)
 
         other.turn(accept)
         self.turn(open_link)

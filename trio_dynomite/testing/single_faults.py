@@ -7,7 +7,7 @@ runs twice or runs out of order changes one of them.
 from __future__ import annotations
 
 import random
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from itertools import count
 from types import MappingProxyType
 from typing import Any
@@ -23,7 +23,7 @@ DOWN_AFTER_S = 1.0
 """That of the simulator."""
 _DECLARED = "redis.call('RPUSH', KEYS[2], 'x'); return redis.call('INCR', KEYS[1])"
 _UNDECLARED = "redis.call('INCR', KEYS[1]); return redis.call('INCR', ARGV[1])"
-Round = list[tuple[Command, Any]]
+Round = Sequence[tuple[Command, Any]]
 """A pipeline, and its replies."""
 
 

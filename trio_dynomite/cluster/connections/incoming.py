@@ -12,6 +12,7 @@ from msgspec.structs import asdict
 
 from trio_dynomite.cluster.connections.handshake import Certified, Handshake
 from trio_dynomite.cluster.connections.heartbeats import Heartbeats
+from trio_dynomite.cluster.connections.tunnels import Tunnels
 from trio_dynomite.cluster.links.acceptor import Acceptor
 from trio_dynomite.cluster.links.frame_queue import FrameQueue
 from trio_dynomite.cluster.links.long_frames import reader_in_steps
@@ -39,13 +40,16 @@ from trio_dynomite.protocol.messages import (
     Groups,
     Guard,
     Hello,
+    Knock,
     MemberList,
+    OpenTunnel,
     Ping,
     Pong,
     Refuse,
     ReplyRecords,
     Run,
     SyncSlots,
+    Tunnelled,
     Welcome,
     read_request,
     report_in,
@@ -66,12 +70,20 @@ class Callers:
     rhythm: Rhythm
     lag: Lag
     delivery: Delivery
+    tunnels: Tunnels
     make_server: Callable[[Acceptor], RecordServer]
 
     def accept(self, pipe: PeerPipe, caller: str = "") -> Incoming:
         """Serve a new connection, opened from the address `caller`."""
         incoming = Incoming(self, self.roster, pipe, caller)
         self.strangers.came(incoming, self.roster.turn.mono_s)
+        return incoming
+
+    def accept_tunnel(self, pipe: PeerPipe, source: str) -> Incoming:
+        """Serve a connection that a peer has passed on for the node `source`."""
+        known = self.roster.peers.get(source)
+        incoming = self.accept(pipe, known.called_from if known else "")
+        incoming.why_not = lambda name, host, place: None if name == source else f"the tunnel is {source}'s"
         return incoming
 
 
@@ -102,7 +114,7 @@ class Incoming:
             store, self.roster.turn, self.pipe, read_request, self._handle, self._broke, *fetching
         )
         self._reader = FrameReader(HELLO_MAX, store.read_effects, entries_reader(), reader_in_steps(store))
-        self._handlers = {Hello: self._on_hello, AskMembers: self._on_members}
+        self._handlers = {Hello: self._on_hello, AskMembers: self._on_members, Knock: self._on_knock}
 
     def received(self, data: bytes) -> None:
         """Process bytes from the peer."""
@@ -111,7 +123,7 @@ class Incoming:
             return
         try:
             for kind, fields in self._reader.feed(data):
-                if self.acceptor is None and kind not in (Kind.HELLO, Kind.MEMBERS):
+                if self.acceptor is None and kind not in (Kind.HELLO, Kind.MEMBERS, Kind.KNOCK):
                     raise ProtocolError("the first frame must be HELLO")
                 if self.is_closed:
                     return
@@ -138,6 +150,9 @@ class Incoming:
             self._handlers[type(message)](message)
         elif isinstance(message, Effects) and self._inflow is not None:
             self._inflow.on_late_effects(message)
+
+    def _on_knock(self, knock: Knock) -> None:
+        self._end(Knock(self.roster.node.name))
 
     def _on_members(self, asked: AskMembers) -> None:
         handshake = self.callers.handshake
@@ -189,6 +204,8 @@ class Incoming:
             Groups: partial(self._on_groups, acceptor),
             Run: partial(self._on_run, acceptor),
             Ping: partial(self._on_ping, acceptor),
+            OpenTunnel: partial(callers.tunnels.on_open, acceptor),
+            Tunnelled: partial(callers.tunnels.on_data, self.pipe),
             Goodbye: lambda goodbye: self.pipe.close(f"{peer.name} said: {goodbye.reason}"),
         }
 
@@ -222,7 +239,7 @@ class Incoming:
         refusals.log("peer.refused", peer=name, address=self.caller, reason=refusal.reason)
         self._end(refusal)
 
-    def _end(self, last: Refuse | Goodbye | MemberList) -> None:
+    def _end(self, last: Refuse | Goodbye | MemberList | Knock) -> None:
         self.pipe.write(last.encoded())
         self.pipe.close_when_sent()
 
@@ -239,3 +256,4 @@ class Incoming:
             del self.roster.acceptors[acceptor]
             acceptor.peer.pinged_s = acceptor.peer.common_s = -inf
             self.roster.coordinator.link_events.caller_gone(acceptor)
+            self.callers.tunnels.carrier_closed(self.pipe)

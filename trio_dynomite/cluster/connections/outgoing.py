@@ -10,6 +10,7 @@ from attrs import define, field
 
 from trio_dynomite.cluster.connections.handshake import Handshake
 from trio_dynomite.cluster.connections.heartbeats import Heartbeats
+from trio_dynomite.cluster.connections.tunnels import Knocker, Tunnels
 from trio_dynomite.cluster.links.link import LATE_S, Asked, Link
 from trio_dynomite.cluster.links.outbox import Heartbeat
 from trio_dynomite.cluster.liveness.failure_detector import FailureDetector
@@ -31,6 +32,7 @@ from trio_dynomite.protocol.messages import (
     Pong,
     Refuse,
     Report,
+    Tunnelled,
     Welcome,
     report_in,
 )
@@ -48,7 +50,14 @@ class Dialer:
     leases: Leases
     timekeeper: Timekeeper
     lag: Lag
+    tunnels: Tunnels
     on_opened: Callable[[Peer], None]
+
+    def connected(self, peer: Peer, pipe: LinkPipe) -> Link | Knocker:
+        """Use a new direct connection. The caller closes a `Knocker` that gets no answer."""
+        if peer.link is not None and peer.link.via and not peer.link.may_be_direct:
+            return Knocker(peer.link, pipe)
+        return self.open_link(peer, pipe)
 
     def open_link(self, peer: Peer, pipe: LinkPipe) -> Link:
         """Start the handshake on a new connection to `peer`."""
@@ -105,6 +114,8 @@ class Outgoing:
                 self._on_welcome(message)
             case Gap():
                 self.roster.coordinator.uncommitted.fill_gaps(self.peer, self.link, message)
+            case Tunnelled():
+                self.dialer.tunnels.on_data(self.link.pipe, message)
             case Busy():
                 self.peer.busy_s = self.roster.turn.mono_s
             case Refuse() | Goodbye():
@@ -150,6 +161,7 @@ class Outgoing:
     def closed(self, reason: str) -> None:
         """Tell the failure detector."""
         self.dialer.detector.link_lost(self.peer, self.link, reason)
+        self.dialer.tunnels.carrier_closed(self.link.pipe)
 
     def unacknowledged(self, batch: Batch, effects: Flat, origin: int, token: int) -> None:
         """Turn effects into hints."""

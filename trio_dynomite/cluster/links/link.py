@@ -20,6 +20,7 @@ from trio_dynomite.cluster.links.frame_queue import FrameQueue
 from trio_dynomite.cluster.links.long_frames import reader_in_steps
 from trio_dynomite.cluster.links.outbox import Outbox
 from trio_dynomite.cluster.links.packed import entries_reader, raw
+from trio_dynomite.cluster.links.tunnel import TunnelPipe
 from trio_dynomite.data.effect import Flat
 from trio_dynomite.errors import UnreadableError
 from trio_dynomite.model import Level, Node
@@ -147,6 +148,8 @@ class Link:
     """The peer has accepted this node."""
     is_closed: bool = False
     was_welcome: bool = False
+    may_be_direct: bool = False
+    """It runs through a tunnel, and the peer has answered a knock."""
     on_closed: Callable[[], None] = lambda: None
     """Called when everything pending is resolved."""
     heard_s: float = 0.0
@@ -178,6 +181,11 @@ class Link:
         self.outbox = Outbox(self.pipe, store.gate)
         self._line = FrameQueue(store, self.turn, self.pipe, read_answer, self._handle, self._broke)
         self._reader = FrameReader(read_entries=entries_reader(), read_in_steps=reader_in_steps(store))
+
+    @property
+    def via(self) -> str:
+        """The node through which it is tunnelled; "" if it is direct."""
+        return self.pipe.via if isinstance(self.pipe, TunnelPipe) else ""
 
     # Requests
 

@@ -75,6 +75,8 @@ class FailureDetector:
     def connect_failed(self, peer: Peer, reason: str, *, refused: bool, unnamed: bool = False) -> None:
         """Note a failed attempt to connect. `refused`: nothing listens there. `unnamed`: the host does not
         exist."""
+        if peer.is_tunnelled:
+            return
         peer.reason, peer.was_refused, peer.is_unnamed = str(reason), refused, unnamed
         peer.refusal = "" if refused or unnamed else peer.refusal
         peer.hangs &= not (refused or unnamed)

@@ -178,6 +178,11 @@ class Peer(Contact):
         return self.link is not None and self.link.is_open
 
     @property
+    def is_tunnelled(self) -> bool:
+        """Whether its link runs through another node (`connections/tunnels.py`)."""
+        return self.link is not None and bool(self.link.via)
+
+    @property
     def is_up(self) -> bool:
         """Whether it is connected, or is expected to accept a connection."""
         return self.liveness is Liveness.UP or self.is_open

@@ -213,7 +213,7 @@ def _of_copies(server: Server) -> Iterator[Trouble]:
 def _of_peers(coordinator: Coordinator) -> Iterator[Trouble]:
     peers = {peer.name: peer for peer in coordinator.roster.awake}
     admission, recognition = coordinator.cluster.members.admission, coordinator.cluster.recognition
-    if down := [name for name, peer in peers.items() if admission.is_down(peer)]:
+    if down := [name for name, peer in peers.items() if admission.is_down(peer) or peer.is_tunnelled]:
         yield Trouble("link_down", nodes=down)
     is_being_added = coordinator.moves.from_file.is_waiting and not recognition.is_refused
     if unaware := admission.unaware() if is_being_added else []:

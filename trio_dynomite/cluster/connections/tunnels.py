@@ -1,0 +1,165 @@
+"""Tunnels: if one link in a datacenter is cut, it runs through a node that reaches both ends.
+
+The link is the same as any other, so requests, replication, locks and messages need no rules of their own.
+
+1. A node asks for a tunnel only after its direct link has failed. The node in the middle must hear the peer,
+   and both halves must be direct links that have lasted for a while. So nodes that are just connecting after
+   a start or a partition open none.
+2. A tunnel ends with either half.
+3. The direct link replaces it only after the peer has answered a **knock**. A network can accept connections
+   and pass no data, and each attempt would then stall the link.
+4. The node in the middle vouches for the caller's name. A peer that has refused a node gets no tunnel.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+
+from attrs import define, field
+
+from trio_dynomite.cluster.links.acceptor import Acceptor
+from trio_dynomite.cluster.links.link import Link
+from trio_dynomite.cluster.links.tunnel import Splice, TunnelPipe
+from trio_dynomite.cluster.liveness.peer import Liveness, Peer
+from trio_dynomite.cluster.roster import Roster
+from trio_dynomite.protocol.calls import Reaches
+from trio_dynomite.protocol.frames import Ability
+from trio_dynomite.protocol.messages import Knock, OpenTunnel, Tunnelled
+from trio_dynomite.protocol.pipe import Handler, PeerPipe, Pipe
+
+_ASKED_MAX = 4
+"""So many peers are asked with one heartbeat."""
+
+
+@define(eq=False, repr=False)
+class Tunnels:
+    """The tunnels that begin at one node, end there, or pass through it."""
+
+    roster: Roster
+    open_link: Callable[[Peer, TunnelPipe], Link] = field(init=False)
+    accept: Callable[[TunnelPipe, str], Handler] = field(init=False)
+    """Serves a connection of the node with this name."""
+    _pipes: dict[tuple[PeerPipe, int], TunnelPipe] = field(factory=dict)
+    """By their carrier and number."""
+    _numbers: int = 0
+    _beats: int = 0
+
+    def __attrs_post_init__(self) -> None:
+        self.roster.own.flags |= int(Ability.TUNNELS)
+        self.roster.broadcasts.listen(Reaches, lambda call: self._link_to(call.peer) is not None)
+        self.roster.neighbours.holders.append(self._hold_links)
+
+    # At the caller
+
+    def beat(self) -> None:
+        """Ask who reaches the peers that this node does not."""
+        if not (lost := list(filter(self._is_lost, self.roster.awake))):
+            return
+        self._beats += 1
+        able = list(filter(self._may_carry, self.roster.awake))
+        able = (able * 2)[self._beats * _ASKED_MAX % (len(able) or 1) :][: len(able)]
+        for peer in lost:
+            sharing = {name for names in self.roster.local_groups() if peer.name in names for name in names}
+            for via in sorted(able, key=lambda one: one.name not in sharing)[:_ASKED_MAX]:
+                self.roster.broadcasts.send(via, Reaches(peer.name), partial(self._open, peer, via))
+
+    def _is_lost(self, peer: Peer) -> bool:
+        if peer.is_up or peer.refusal or self.roster.is_far(peer) or peer.is_tunnelled:
+            return False
+        waited_s = self.roster.turn.mono_s - peer.since_s
+        return peer.hangs or peer.liveness is Liveness.DOWN or waited_s > self.roster.settings.heartbeat_s
+
+    def _may_carry(self, peer: Peer) -> bool:
+        roster, link = self.roster, peer.link
+        if link is None or not link.is_open or link.via or roster.is_far(peer):
+            return False
+        then_s = roster.turn.mono_s - roster.settings.lease_s
+        return bool(peer.flags & Ability.TUNNELS) and peer.since_s < then_s < link.heard_s
+
+    def _open(self, peer: Peer, via: Peer, reaches: object) -> None:
+        if reaches is True and via.link and self._is_lost(peer) and peer.name in self.roster.peers:
+            self.roster.log("peer.tunnel", peer=peer.name, via=via.name)
+            pipe = self._dial(via.link, self.roster.node.name, peer.name)
+            pipe.handler = self.open_link(peer, pipe)
+
+    def _dial(self, link: Link, source: str, target: str) -> TunnelPipe:
+        self._numbers += 1
+        link.pipe.write(OpenTunnel(self._numbers, source, target).encoded())
+        return self._add(link.pipe, self._numbers, link.node.name)
+
+    # In the middle, and at the peer
+
+    def _link_to(self, name: str) -> Link | None:
+        if (peer := self.roster.peers.get(name)) is None:
+            return None
+        peer.use()
+        return peer.link if self._may_carry(peer) else None
+
+    def on_open(self, acceptor: Acceptor, opened: OpenTunnel) -> None:
+        """Serve a new tunnel, or pass it on."""
+        if opened.target == self.roster.node.name:
+            pipe = self._add(acceptor.pipe, opened.number, acceptor.peer.name)
+            pipe.handler = self.accept(pipe, opened.source)
+        elif (link := self._link_to(opened.target)) is not None:
+            pipe = self._add(acceptor.pipe, opened.number, acceptor.peer.name)
+            onward = self._dial(link, acceptor.peer.name, opened.target)
+            pipe.handler, onward.handler = Splice(onward), Splice(pipe)
+        else:
+            acceptor.write(Tunnelled(opened.number, None))
+
+    # Everywhere
+
+    def _add(self, carrier: PeerPipe, number: int, via: str) -> TunnelPipe:
+        forget = partial(self._pipes.pop, (carrier, number))
+        pipe = self._pipes[carrier, number] = TunnelPipe(carrier, number, via, forget)
+        return pipe
+
+    def on_data(self, carrier: PeerPipe, sent: Tunnelled) -> None:
+        """Give bytes to their tunnel, unless that has ended."""
+        if (pipe := self._pipes.get((carrier, sent.number))) is not None:
+            pipe.take(sent.data)
+
+    def carrier_closed(self, carrier: PeerPipe) -> None:
+        """End the tunnels within a connection."""
+        for pipe in [pipe for pipe in self._pipes.values() if pipe.carrier is carrier]:
+            pipe.take(None)
+
+    def _hold_links(self) -> None:
+        """Keep carriers and tunnels awake. After a sleep, requests would wait to find the cut again."""
+        carriers = {pipe.via for pipe in self._pipes.values()}
+        for peer in list(self.roster.awake) if carriers else ():
+            if peer.name in carriers or peer.is_tunnelled:
+                peer.use()
+
+
+@define(eq=False)
+class Knocker:
+    """Tries a direct connection beside a tunnel. To the task that has opened it, it is a short link."""
+
+    tunnelled: Link
+    pipe: Pipe
+    on_closed: Callable[[], None] = lambda: None
+    was_welcome: bool = False
+    _received: bytes = b""
+
+    def __attrs_post_init__(self) -> None:
+        self.pipe.write(Knock().encoded())
+
+    def received(self, data: bytes) -> None:
+        """Take the peer's answer."""
+        self._received += data
+        if len(self._received) >= len(expected := Knock(self.tunnelled.node.name).encoded()):
+            self.was_welcome = self.tunnelled.may_be_direct = self._received == expected
+            self.close("it has answered")
+
+    def close(self, reason: str) -> None:
+        """End the connection."""
+        self.pipe.close(reason)
+
+    def drained(self) -> None:
+        """Nothing waits for room here."""
+
+    def closed(self, reason: str) -> None:
+        """Let the task go on."""
+        self.on_closed()
