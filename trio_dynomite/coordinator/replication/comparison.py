@@ -80,6 +80,7 @@ class Comparison:
     has_agreed: bool = False
     """Whether the digests were equal before. This node has had all earlier writes since, so a second reply is
     never outdated, and constant writes cannot starve a read."""
+    has_repaired: bool = False
     counts_itself: bool = True
     """If not, another replica takes this node's place in the quorum."""
     waiting_for: int = 0
@@ -204,15 +205,16 @@ class Comparison:
 
     def _repair(self) -> None:
         self.comparing.counters.read_repairs += 1
-        self.waiting_for = len(self.differing)
+        self.waiting_for, self.has_repaired = len(self.differing), True
+        pulled = partial(self._pulled, self.compared)
         for peer in self.differing:
             if peer.link is None:
-                self._fail(f"{self.level.name}: {peer.name} went away during a repair")
+                self._repair_failed()
                 return
             keys, keyspace = list(dict.fromkeys(self.keys)), self.comparing.replica.keyspace
             horizons = self.comparing.horizons.horizons_of(peer.name, map(keyspace.store.slot_of, keys), {})
             is_urgent = peer.node.datacenter != self.comparing.replica.node.datacenter
-            Pull(keyspace, peer.link.fetch, keys, self._pulled, horizons, is_urgent).ask_for(len(keys))
+            Pull(keyspace, peer.link.fetch, keys, pulled, horizons, is_urgent).ask_for(len(keys))
 
     def _agreed(self) -> None:
         """Answer: all replicas are equal. If the reply is outdated, read and compare again."""
@@ -245,13 +247,20 @@ class Comparison:
         self.reply = self.answer()
         self._ask_all(compared)
 
-    def _pulled(self, pull: Pull) -> None:
-        if self.is_over:
+    def _repair_failed(self) -> None:
+        """Begin again with other replicas, if one has disconnected."""
+        if all([peer.is_open for peer in self.compared]):
+            self._fail(f"{self.level.name}: a replica went away during a repair")
+        else:
+            self._compare_again()
+
+    def _pulled(self, asked: list[Peer], pull: Pull) -> None:
+        if self.is_over or asked is not self.compared:
             return
         if pull.is_complete:
             self._one_less(self._send_back)
         else:
-            self._fail(f"{self.level.name}: a replica went away during a repair")
+            self._repair_failed()
 
     def _send_back(self) -> None:
         """Send the merged records to all replicas that were asked."""
@@ -272,7 +281,7 @@ class Comparison:
         links = [peer.link for peer in self.compared if peer.link is not None and peer.is_open]
         batch = Batch(effects, on_done=self._sent_back)
         if len(links) < len(self.compared):
-            self._fail(f"{self.level.name}: a replica went away during a repair")
+            self._repair_failed()
         else:
             self._send(links, batch)
 
@@ -288,7 +297,7 @@ class Comparison:
         if complete:
             self._conclude()
         else:
-            self._fail(f"{self.level.name}: a replica went away during a repair")
+            self._repair_failed()
 
     def _has_lock(self) -> bool:
         return not self.comparing.replica.store.hidden.locks.keys().isdisjoint(self.keys)

@@ -308,7 +308,7 @@ class Confirmation(WriteReply):
         if not is_possible or replica_set.succession.term != self.term:
             self._fail(reason)
             return
-        self.compared, self.differing, self.waiting_for = [], [], 2  # their digests count no more
+        self.compared, self.has_repaired, self.waiting_for = [], False, 2  # their digests count no more
 
         def note(has_failed: object) -> None:
             if self.is_over:
@@ -325,7 +325,7 @@ class Confirmation(WriteReply):
 
     def _finish(self, reply: bytes) -> None:
         """Answer. If a replica differed, check that no other node was primary meanwhile."""
-        super()._finish(self._if_still_primary(reply) if self.differing else reply)
+        super()._finish(self._if_still_primary(reply) if self.has_repaired else reply)
 
     def failure(self, reason: str) -> bytes:
         """Return an error: nothing was changed."""

@@ -1,0 +1,35 @@
+"""Each test breaks a rule of `coordinator/once/`, and a client must see it."""
+
+import pytest
+
+from tests.sim import test_exactly_once as cases
+from trio_dynomite.coordinator.once import inquiry
+from trio_dynomite.coordinator.once.revocation import Revocation
+from trio_dynomite.coordinator.requests.ticket import Ticket
+from trio_dynomite.testing.storms.single_faults import check_single_fault
+
+
+def test_a_forgotten_reply_record_is_found(monkeypatch):
+    monkeypatch.setattr(Ticket, "record", lambda self, batch, replies: None)
+
+    def search():
+        for seed in range(20):
+            check_single_fault(seed, "kill", "a1 b1 c1", "memory")
+
+    with pytest.raises(AssertionError, match=", not "):
+        search()
+
+
+def test_a_first_attempt_that_is_not_overruled_is_found(monkeypatch):
+    monkeypatch.setattr(Revocation, "revoke", lambda self, call, answer: answer(True))
+
+    with pytest.raises(AssertionError, match="renewed"):
+        cases.test_a_first_attempt_is_rolled_back_even_if_the_second_changes_nothing()
+
+
+def test_trust_in_a_replica_that_has_restarted_is_found(monkeypatch):
+    honest = inquiry.outcome_of
+    monkeypatch.setattr(inquiry, "outcome_of", lambda request, sent_ms, *facts: honest(request, 1e20, *facts))
+
+    with pytest.raises(AssertionError, match="UNKNOWN"):
+        cases.test_the_reply_is_unknown_if_the_only_record_is_lost_in_a_restart()

@@ -1,0 +1,84 @@
+"""A forwarded quorum write runs once and gets its true reply, wherever its primary fails."""
+
+import pytest
+
+from trio_dynomite.testing.sim_cluster import SimCluster
+
+
+def six_nodes(**options):
+    """Return a cluster, a key of a1, b1 and c1, and a client of a node without a copy."""
+    settings = {"timeouts.request": 4.0, "timeouts.peer_idle": 60.0}
+    cluster = SimCluster.started("a1 a2 b1 b2 c1 c2", settings=settings, **options)
+    key, client = cluster.key_of("a1"), cluster.connect("b2")
+    assert client.ask(f"DEL {key}") == 0
+    cluster.wait(0.1)
+    return cluster, key, client
+
+
+@pytest.mark.parametrize("has_core", [True, False])
+def test_a_write_that_a_replica_has_gets_its_recorded_reply(has_core):
+    cluster, key, client = six_nodes(has_core=has_core)
+    client.ask(f"SADD {key} a b c d")
+    cluster.cut("a1", "b2 b1", is_one_way=True)
+
+    replies = client.send(f"SPOP {key}", f"SPOP {key}")
+    cluster.wait(0.05)
+    cluster.kill("a1", power=True)
+    cluster.wait_until(lambda: len(replies) == 2)
+
+    assert sorted(replies + client.ask(f"SMEMBERS {key}")) == ["a", "b", "c", "d"]
+
+
+def test_a_first_attempt_is_rolled_back_even_if_the_second_changes_nothing():
+    cluster, key, client = six_nodes(storage="disk")
+    client.ask(f"SET {key} lock PX 500")
+    cluster.cut("a1", "b1 c1 a2 b2 c2", is_one_way=True)
+
+    assert client.ask(f"SET {key} renewed XX") is None
+    cluster.heal()
+    cluster.wait_settled()
+
+    assert cluster.ask("a1", f"GET {key}") is None
+    assert cluster.logged("doubt.withdrawn", "a1")
+
+
+def test_a_write_that_a_paused_primary_reads_late_does_not_run_there():
+    cluster, key, client = six_nodes()
+    cluster.pause("a1")
+
+    assert client.ask(f"INCR {key}") == 1
+    cluster.resume()
+    cluster.wait_settled()
+
+    assert client.ask(f"INCR {key}") == 2
+
+
+def test_a_write_that_the_network_delays_does_not_run_after_its_second_attempt():
+    cluster, key, client = six_nodes()
+    cluster.delay("b2", "a1", 3.0, is_one_way=True)
+
+    assert client.ask(f"INCR {key}") == 1
+    cluster.wait(4)
+
+    assert cluster.ask("a1", f"GET {key}") == "1"
+
+
+def test_the_reply_is_unknown_if_the_only_record_is_lost_in_a_restart():
+    cluster, key, client = six_nodes(storage="disk")
+    cluster.cut("a1", "b2 b1", is_one_way=True)
+
+    replies = client.send(f"INCR {key}")
+    cluster.wait(0.05)
+    cluster.kill("a1 c1")
+    cluster.start("c1")
+    cluster.wait_until(lambda: replies)
+
+    assert str(replies[0]).startswith("UNKNOWN")
+    assert client.ask(f"GET {key}") == "1"
+
+
+def test_a_write_at_dc_one_is_not_repeated():
+    cluster, key, _ = six_nodes()
+    cluster.pause("a1")
+
+    assert cluster.ask("b2", f"INCR {key}", level="DC_ONE").startswith("UNKNOWN")

@@ -1,0 +1,69 @@
+"""One cut link stops nothing: it runs through a third node until it works again."""
+
+from trio_dynomite.testing.sim_cluster import SimCluster
+
+
+def with_cut_link(nodes="a1 b1 c1"):
+    cluster = SimCluster.started(nodes)
+    cluster.wait(1)
+    cluster.cut("a1", "b1")
+    cluster.wait(2)
+    return cluster
+
+
+def test_messages_and_blocked_commands_cross_a_cut_link():
+    cluster = with_cut_link()
+    key, subscriber = cluster.key_of("a1"), cluster.connect("b1")
+    subscriber.send("HELLO 3", "SUBSCRIBE news")
+    popped = cluster.connect("b1").send(f"BLPOP {key} 0")
+    cluster.wait(0.5)
+
+    assert cluster.connect("a1").pipeline(f"RPUSH {key} job", "PUBLISH news hello") == [1, 1]
+    cluster.wait(0.1)
+
+    assert popped == [[key, "job"]]
+    assert ["message", "news", "hello"] in subscriber.pushed
+
+
+def test_status_names_the_link_until_it_is_direct_again():
+    cluster = with_cut_link()
+    cluster.wait_until(lambda: cluster.problems("c1"), every_s=1)
+    assert set(cluster.problems("c1")) == {"link_down"}
+
+    cluster.heal()
+    cluster.wait(4)
+
+    assert not cluster.problems("c1")
+    assert len(cluster.logged("peer.tunnel")) == 2
+
+
+def test_a_tunnel_moves_when_the_node_in_its_middle_dies():
+    cluster = with_cut_link("a1 b1 c1 d1 e1")
+    (opened,) = cluster.logged("peer.tunnel", "b1")
+
+    cluster.kill(next(name for name in ("c1", "d1", "e1") if name in opened))
+
+    assert cluster.ask("b1", f"INCR {cluster.key_of('a1')}") == 1
+    assert len(cluster.logged("peer.tunnel", "b1")) == 2
+
+
+def test_a_long_script_does_not_end_a_tunnel():
+    cluster = with_cut_link()
+    cluster.set_script_speed("a1", 0.1)
+    script, began_s = "for i = 1, 50000 do end return redis.call('INCR', KEYS[1])", cluster.now_s
+
+    assert cluster.ask("b1", ["EVAL", script, 1, cluster.key_of("a1")]) == 1
+
+    assert cluster.now_s > began_s + 2
+    assert len(cluster.logged("peer.tunnel", "b1")) == 1
+
+
+def test_no_tunnel_opens_to_a_node_that_hangs_or_restarts():
+    cluster = SimCluster.started()
+    for fail, recover in ((cluster.pause, cluster.resume), (cluster.kill, cluster.start)):
+        fail("a1")
+        cluster.wait(3)
+        recover("a1")
+        cluster.wait(3)
+
+    assert not cluster.logged("peer.tunnel")
