@@ -59,7 +59,7 @@ def is_upgraded(stored: Mapping[str, Any], store: Store) -> bool:
 
 def presume_ranges(sources: Sources, store: Store, ring: Ring) -> None:
     """Take data that names no ring for complete, unless records of other nodes show an edit."""
-    if not store.is_restored or store.is_superseded:
+    if not store.is_restored or store.start.is_superseded:
         return
     data_ring, me = sources.data_ring, ring.nodes[sources.data_ring.me]
     own = {slot for part in data_ring.missing(ring) for slot in part.slots}

@@ -18,9 +18,9 @@ if TYPE_CHECKING:
 def carry_over(before: NodeProcess, node: NodeProcess) -> None:
     """Give a node that has not started what clients and operators have changed in the run before it."""
     old, has_caught_up = before.coordinator.store, before.coordinator.own.data.has_recovered
-    node.coordinator.store.start = old.start.next_run(
-        old.write_counter, old.metadata.members, has_caught_up=has_caught_up
-    )
+    start = old.start.next_run(old.write_counter, old.metadata.members, has_caught_up=has_caught_up)
+    store = node.coordinator.store
+    store.start = start.beside(store.start.other_data, is_newer=store.start.is_superseded)
     _carry_shared(before.server, node.server)
     _carry_parameters(before.server, node.server)
     if (pause := before.server.pause).is_on:

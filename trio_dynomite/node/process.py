@@ -356,7 +356,7 @@ class NodeProcess:
     async def _note_start(self, *, task_status: trio.TaskStatus[None]) -> None:
         """Note this run before the node takes writes. Files that it cannot read stay the newest until it
         serves."""
-        if self.coordinator.store.other_data:
+        if self.coordinator.store.start.other_data:
             task_status.started()
             task_status = trio.TASK_STATUS_IGNORED
             await self.is_normal.wait()

@@ -82,7 +82,7 @@ def store_maker(settings: Settings, name: str) -> Callable[[Partitioner], Store]
 
     def make_store(partitioner: Partitioner) -> Store:
         store = make(partitioner)
-        store.other_data, store.is_superseded = files.text, files.are_newer
+        store.start = store.start.beside(files.text, is_newer=files.are_newer)
         if engine == kinds.ROCKSDB:
             store.health.damage, store.health.keep_damage = read_damage(path), partial(write_damage, path)
         in_file = last_members(path)

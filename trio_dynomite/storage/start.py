@@ -50,6 +50,10 @@ class Start:
     """The node has last run with another engine, so members in this one's storage are older."""
     lost_files: str = ""
     """What the files in the node's directory have lost; "" if nothing."""
+    other_data: str = ""
+    """Describes data that another engine has left in the node's directory."""
+    is_superseded: bool = False
+    """Whether that engine has run since the records were written, so that its data is newer."""
 
     @property
     def is_whole(self) -> bool:
@@ -59,6 +63,10 @@ class Start:
     def behind_if(self, is_behind: bool) -> Start:
         """Add a sign that the storage lacks writes."""
         return evolve(self, may_lack_writes=self.may_lack_writes or is_behind)
+
+    def beside(self, other_data: str, *, is_newer: bool) -> Start:
+        """Add what another engine has left."""
+        return evolve(self, other_data=other_data, is_superseded=is_newer)
 
     def after(self, last: LastRun | None, members: bytes, *, engine: str, place: str, boot: str) -> Start:
         """Add the directory's note and its copy of the members. The other arguments describe this run."""

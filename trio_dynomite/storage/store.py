@@ -147,10 +147,6 @@ class Store(Listing):
     """Whether it was opened with records of an earlier run."""
     start: Start = field(factory=Start)
     """Whether it lacks data of earlier runs."""
-    other_data: str = ""
-    """Describes data that another engine has left in the node's directory."""
-    is_superseded: bool = False
-    """Whether that engine has run since the records were written, so that its data is newer."""
     metadata: Metadata = field(factory=Metadata)
     health: Health = field(factory=Health)
     may_forget: bool = False

@@ -63,8 +63,8 @@ def test_store_reports_leftover_rocksdb_files_unless_accept_loss_is_set(
     before.close()
     settings = with_storage(racks, Storage(path=str(tmp_path), accept_loss=accept_loss))
 
-    assert not before.other_data
-    assert ("holds a RocksDB" in store_maker(settings, NODE)(SLOTS).other_data) is not accept_loss
+    assert not before.start.other_data
+    assert ("holds a RocksDB" in store_maker(settings, NODE)(SLOTS).start.other_data) is not accept_loss
 
 
 def external(settings: Settings) -> Settings:
@@ -75,7 +75,7 @@ def external(settings: Settings) -> Settings:
 def test_an_external_redis_does_not_replace_the_files_of_a_managed_one(tmp_path: Path) -> None:
     managed = with_storage(1, Storage(engine="redis", path=str(tmp_path)))
     (tmp_path / NODE / "redis" / "appendonlydir").mkdir(parents=True)
-    assert "holds the append-only files" in store_maker(external(managed), NODE)(SLOTS).other_data
+    assert "holds the append-only files" in store_maker(external(managed), NODE)(SLOTS).start.other_data
 
     note_run(managed, NODE, has_stopped=True)
 
@@ -94,7 +94,7 @@ def test_a_node_remembers_that_its_data_is_in_an_external_redis(tmp_path: Path, 
         store_maker(alone, NODE)
     store = store_maker(replicated, NODE)(SLOTS)
     store.close()
-    assert store.is_superseded
+    assert store.start.is_superseded
 
 
 @pytest.mark.slow
@@ -109,11 +109,11 @@ def test_a_node_remembers_in_which_external_redis_its_data_is(
 
     store = store_maker(after, NODE)(SLOTS)
 
-    assert "was in database 0 of 127.0.0.1:6379" in store.other_data
-    assert not store.is_superseded, "the data may have moved, too"
-    assert not store_maker(before, NODE)(SLOTS).other_data
+    assert "was in database 0 of 127.0.0.1:6379" in store.start.other_data
+    assert not store.start.is_superseded, "the data may have moved, too"
+    assert not store_maker(before, NODE)(SLOTS).start.other_data
     note_run(after, NODE, has_stopped=False)
-    assert not store_maker(after, NODE)(SLOTS).other_data
+    assert not store_maker(after, NODE)(SLOTS).start.other_data
 
 
 def test_snapshot_counts_as_outdated_after_a_run_without_snapshots(tmp_path: Path) -> None:
@@ -134,7 +134,7 @@ def test_switch_back_to_an_engine_with_older_files_is_noticed(tmp_path: Path) ->
         store_maker(with_storage(1, on_disk), NODE)
     store = store_maker(with_storage(3, on_disk), NODE)(SLOTS)
     store.close()
-    assert store.is_superseded
+    assert store.start.is_superseded
     assert store.start.may_lack_writes
 
 

@@ -56,7 +56,7 @@ class ClusterId:
         """The data ids of the nodes that can found the cluster now; empty without a majority."""
         roster = self.roster
         members = self.members
-        if self.sources.is_emptied or (roster.store.other_data and not roster.has_served):
+        if self.sources.is_emptied or (roster.store.start.other_data and not roster.has_served):
             return []  # its former data may name founders, whose nodes would be refused
         here = {peer.name: peer.data for peer in roster.peers.values() if peer.is_up and peer.data}
         if not here or any(peer.refusal for peer in roster.peers.values()):

@@ -71,8 +71,8 @@ class Obstacles:
         return reason or self._why_handed_over(part, previous_owners, sources)
 
     def _why_no_cold_start(self, part: Missing, replicas: list[Peer], read: set[str]) -> str:
-        if self.roster.store.other_data:
-            return f"{self.roster.store.other_data}, and no replica serves them"
+        if self.roster.store.start.other_data:
+            return f"{self.roster.store.start.other_data}, and no replica serves them"
         if awaited := self._unread_owners(part):
             if self.members.table.has_seeds:
                 return f"nodes that may have them do not answer ({awaited})"

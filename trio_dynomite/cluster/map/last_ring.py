@@ -61,7 +61,7 @@ class LastRing:
         It does if the node or its cluster has only got another name."""
         kept, (_, stored, _) = self.identity, self.members
         is_renamed = kept.get("cluster") != self.settings.cluster or kept["node"] not in self.listed
-        is_void = self.store.is_superseded or (is_renamed and not self.has_other_slots)
+        is_void = self.store.start.is_superseded or (is_renamed and not self.has_other_slots)
         served = [] if is_void else members_of(kept.get("holdings", {}))
         details = {one.name: one for one in stored}
         ring = [evolve(details.get(one.name, one), tokens=one.tokens, pending=()) for one in served]

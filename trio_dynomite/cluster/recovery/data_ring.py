@@ -105,7 +105,7 @@ class DataRing:
     def recall(self, stored: Mapping[str, Any], store: Store, ring: Ring) -> None:
         """Read what `stored` has returned."""
         self.syncs, self.saved_syncs = stored.get("syncs", 0), decode_stored(store.last_members).saved_syncs
-        if "ring" in stored and not store.is_superseded:
+        if "ring" in stored and not store.start.is_superseded:
             self.owner, self.ring, self._missing = stored["owner"], _ring_of(stored, ring), None
             self.previous_ring, self.is_guess = self.ring, stored.get("is_guess", False)
             self.began_ms = stored.get("began_ms", 0)

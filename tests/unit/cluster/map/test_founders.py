@@ -18,7 +18,7 @@ def test_nodes_that_wait_beside_files_of_another_engine_create_no_cluster_id():
         cluster.start(node)
         coordinator = cluster._node(node).coordinator
         coordinator.cluster.identity.durable_nodes = cluster.nodes
-        coordinator.store.other_data = "data holds a snapshot"
+        coordinator.store.start = coordinator.store.start.beside("data holds a snapshot", is_newer=False)
     cluster.wait(5)
     assert ids(cluster) == {0}
 

@@ -76,14 +76,20 @@ def test_another_port_of_a_stopped_member_is_no_change_of_the_ring() -> None:
 
 
 @pytest.mark.parametrize("is_superseded", [False, True], ids=["new engine", "superseded files"])
-def test_a_node_with_the_files_of_another_engine_waits_for_a_replica(is_superseded: bool) -> None:
+def test_a_node_with_the_files_of_another_engine_waits_for_a_replica(
+    is_superseded: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
     story = check("kill; end", nodes="a1 b1")
     story.then("" if is_superseded else "change-storage a1 memory; start a1")
     store = node(story, "a1").coordinator.store
-    store.other_data, store.is_superseded = "data holds other files", is_superseded
+    store.start = store.start.beside("data holds other files", is_newer=is_superseded)
+    if is_superseded:
+        with monkeypatch.context() as patch:
+            patch.setattr("trio_dynomite.testing.disk.Start", lambda: store.start)
+            story.then("start a1")
 
-    story.then(f"""
-        {"start a1" if is_superseded else ""}; wait 5
+    story.then("""
+        wait 5
         expect-waiting a1 data holds other files, and no replica serves them
         start b1; expect-ready a1
     """)
