@@ -211,7 +211,7 @@ class Cluster:
     @property
     def due_s(self) -> float:
         """When a tick has work again; a past time means as soon as possible."""
-        if self.roster.own.state is not NodeState.NORMAL or not self.roster.own.has_all_data:
+        if self.roster.own.state is not NodeState.NORMAL or not self.roster.own.data.is_complete:
             return 0.0
         delivers, leased_s = self.delivery.is_on, inf
         for peer in self.roster.awake:
