@@ -31,6 +31,7 @@ _DEBIAN = {
     "openssl": "openssl",
     "redis-cli": "redis-tools",
     "redis-server": "redis-server",
+    "sidekiq": "ruby-sidekiq",
 }
 _NEEDS = {
     **{name: (name, f"sh scripts/debian.sh {name} {packages}") for name, packages in _DEBIAN.items()},

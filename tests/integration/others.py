@@ -17,7 +17,10 @@ _BRIEF = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC")
 
 
 def command_for(script: str) -> list[str]:
-    """How `script`, a path below this folder, is run: with the clients' Python, or with Node.js."""
+    """How `script`, a path below this folder, is run: with the clients' Python, Node.js or Ruby."""
+    if script.endswith(".rb"):
+        need("sidekiq")
+        return ["ruby", str(HERE / script)]
     return [_node() if script.endswith(".mjs") else need("python-clients"), str(HERE / script)]
 
 
