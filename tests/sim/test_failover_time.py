@@ -14,7 +14,7 @@ SEEDS = range(1, 1 + int(os.environ.get("FAILOVER_SEEDS", "3")))
 
 
 def six_nodes(seed: int, down_after_s: float = DOWN_AFTER_S) -> tuple[SimCluster, str]:
-    settings = {"timeouts.down_after": down_after_s, "timeouts.request": 4.0, "timeouts.peer_idle": 1.0}
+    settings = {"timeouts.down_after": down_after_s, "timeouts.request": 8.0, "timeouts.peer_idle": 1.0}
     cluster = SimCluster.started("a1 a2 b1 b2 c1 c2", settings=settings, seed=seed)
     key = cluster.key_of("a2")
     cluster.wait(3 + seed * 0.07 % 1)
@@ -29,13 +29,14 @@ def test_all_nodes_have_a_new_primary_half_a_second_after_down_after(
 ) -> None:
     cluster, key = six_nodes(seed, down_after_s)
     getattr(cluster, fault)("a2")
+    replies = [cluster.connect(node).send(f"INCR {key}") for node in ("b1", "b2", "c2")]
     cluster.wait(down_after_s - 0.7)
-    cluster.connect("c1").send(f"GET {key}")  # this must not begin a new wait
+    replies += [cluster.connect("c1").send(f"INCR {key}")]  # this must not begin a new wait
     cluster.wait(1.1)
-    replies = [cluster.connect(node).send(f"INCR {key}") for node in HEALTHY]
+    replies += [cluster.connect(node).send(f"INCR {key}") for node in HEALTHY]
     cluster.wait(0.1)
 
-    assert sorted(replies) == [[count] for count in range(2, 7)]
+    assert sorted(replies) == [[count] for count in range(2, 11)]
 
 
 @pytest.mark.parametrize("seed", SEEDS)
