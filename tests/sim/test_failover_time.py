@@ -77,3 +77,14 @@ def test_node_that_returns_to_others_before_its_replicas_gets_no_requests() -> N
         cluster.wait(0.1)
 
     assert cluster.info("a1")["peer_a2"].startswith("liveness=up")
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_end_of_a_silent_tunnel_begins_no_new_wait(seed: int) -> None:
+    cluster, key = six_nodes(seed)
+    cluster.cut("a2", "c2")
+    cluster.wait(4)
+    assert cluster.logged("peer.tunnel", "c2")
+    cluster.isolate("a2")
+
+    assert cluster.ask("b1", f"INCR {key}", within_s=DOWN_AFTER_S + 0.5) == 2

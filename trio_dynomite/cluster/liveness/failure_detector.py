@@ -69,6 +69,8 @@ class FailureDetector:
         self.roster.coordinator.link_events.peer_gone(peer)
         if peer.liveness is Liveness.UP:
             self._become(peer, Liveness.LIMBO, reason)
+            if link.via:  # the node in the middle ends a tunnel after the same silence, which counts once
+                peer.since_s = max(link.heard_s, peer.pinged_s)
             self.on_parted(peer, link)
             self.roster.coordinator.failover.replica_sets_changed(peer)
 
