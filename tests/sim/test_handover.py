@@ -27,7 +27,8 @@ def test_a_successors_write_wins_over_an_unknown_write_of_its_predecessor(ahead_
     cluster.heal()
     cluster.wait(3)
 
-    assert unheard[0].startswith("UNKNOWN")
+    # A node with a wrong clock is not primary. It has forwarded the write, and sends it again.
+    assert unheard == [3] if ahead_s else unheard[0].startswith("UNKNOWN")
     assert [cluster.ask(node, "LINDEX list 1", level="DC_ONE") for node in cluster.nodes] == ["after"] * 3
 
 

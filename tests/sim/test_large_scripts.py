@@ -30,7 +30,7 @@ def with_jobs(nodes: str) -> tuple[SimCluster, SimClient]:
 
 @pytest.mark.parametrize("victim", ["a1", "c2"], ids=["transaction coordinator", "participant"])
 @pytest.mark.parametrize("moment", ["borrowing", "applying"])
-def test_a_large_script_is_whole_or_absent_after_a_kill(victim: str, moment: str) -> None:
+def test_a_large_script_runs_once_despite_a_kill(victim: str, moment: str) -> None:
     cluster, client = with_jobs(SIX)
     replies = client.send(CLEAN)
     if moment == "applying":
@@ -41,9 +41,8 @@ def test_a_large_script_is_whole_or_absent_after_a_kill(victim: str, moment: str
     cluster.kill(victim)
 
     cluster.wait_until(lambda: replies and not cluster.total("keys_on_loan"), 15, every_s=0.2)
-    is_lost = (victim, moment) == ("a1", "borrowing")
-    assert replies[0].startswith("UNKNOWN") if is_lost else replies == [JOBS]
-    assert client.ask(EXISTS) == (JOBS + 1 if is_lost else 0)
+    assert replies == [JOBS]
+    assert client.ask(EXISTS) == 0
 
 
 def test_script_that_ends_at_the_first_job_does_not_lock_its_whole_queue() -> None:

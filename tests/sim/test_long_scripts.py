@@ -143,6 +143,7 @@ def test_a_blocking_command_does_not_take_the_keys_of_a_busy_node_for_empty(node
 def test_a_write_that_was_passed_on_to_a_busy_node_does_not_start_after_its_error() -> None:
     cluster, primary = with_slow_scripts()
     last = cluster.replicas(primary, "k")[-1]
+    cluster.forbid_tunnels()
     cluster.cut(primary, last, is_one_way=True)
     cluster.wait(6.0)
     behind = meanwhile(cluster, last, "SET {k}late v")

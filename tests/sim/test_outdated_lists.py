@@ -105,6 +105,7 @@ def test_a_script_counts_all_keys_through_any_node_beside_writes(name: str) -> N
 @pytest.mark.parametrize("name", ["EVAL", "EVAL_RO"])
 def test_a_script_counts_no_keys_of_a_range_that_is_cut_off(name: str, declared: int, after_s: float) -> None:
     cluster, own, other = with_one_primary()
+    cluster.forbid_tunnels()
     cluster.cut("a1", " ".join(cluster.replicas("a1", other)))
 
     cluster.connect("a1").send(f"SET {{{other}}}new v")

@@ -114,7 +114,7 @@ def test_reads_at_the_primary_see_the_earlier_writes_of_their_pipeline_and_no_la
         assert reader.pipeline(first, f"SET {A} new", *read, f"SET {A} later")[-2] == expected
 
 
-def test_reads_at_the_primary_are_repeated_when_it_dies_unless_a_write_has_followed() -> None:
+def test_reads_at_the_primary_are_repeated_when_it_dies_before_the_writes_that_follow() -> None:
     cluster = with_user()
     store(cluster.connect("a1"), "new")
     readers = [cluster.connect("b1") for _ in READS]
@@ -129,7 +129,7 @@ def test_reads_at_the_primary_are_repeated_when_it_dies_unless_a_write_has_follo
     cluster.wait(3)
 
     assert [one[-1] for one in replies] == [expected for _, _, expected in READS]
-    assert [reply.split()[0] for reply in followed[2:]] == ["TIMEOUT", "UNKNOWN"]
+    assert followed[2:] == [["new"], "OK"]
 
 
 def test_xreadgroup_reads_the_other_streams_if_the_primary_of_one_hangs() -> None:

@@ -122,6 +122,7 @@ def test_status_can_be_printed_as_json_after_a_connection_was_reset() -> None:
 
 def test_a_third_node_sees_a_cut_link_and_since_when_keys_are_unavailable() -> None:
     cluster = SimCluster.started()
+    cluster.forbid_tunnels()
     cluster.cut("b1", "c1")
     cluster.wait(20.0)
 

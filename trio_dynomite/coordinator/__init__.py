@@ -6,6 +6,7 @@ Read `dispatch.py` and `execute.py` first, then the folders in the order of a re
 * `routing/`: which node is primary for a key, and which have copies;
 * `forwarding/`: requests that another node serves;
 * `replication/`: how a write reaches the replicas, and how reads compare them;
+* `once/`: what has become of a forwarded write whose primary has failed;
 * `multi_key/`, `all_keys/`, `blocking/`: commands on several or all keys, and those that wait for a key;
 * `limits/`: memory, disk and deadlines;
 * `remote/`: nodes whose records are on a storage server.

@@ -18,7 +18,8 @@ its predecessor gets no more of them acknowledged. A primary that reaches none s
    that can write and does not lag (`ReplicaSet.refresh`). Requests for the range are parked.
 2. Both begin a new view, and report it.
 3. In its next tick, `b` syncs with `c` (`cluster/recovery/syncs.py`), whose answer says that it accepts `b`.
-4. `b` is ready (`ReplicaSet.check_ready`), and the parked requests run (`Dispatcher.dispatch_to`).
+4. `b` is ready (`ReplicaSet.check_ready`), and the parked requests run (`Dispatcher.dispatch_to`). So do
+   those that were with `a`, unless they have survived (`once/`).
 
 When `a` returns, it gets its hints and catches up: by `cluster/bootstrap/initial_sync.py` after a restart, or
 by `cluster/recovery/lag.py` after a cut or a pause. `replication/tails.py` decides about the writes that it

@@ -28,6 +28,7 @@ from trio_dynomite.config.nodes import NodeSettings
 from trio_dynomite.config.settings import Settings, UserSettings
 from trio_dynomite.membership.seeds import ListedSeeds
 from trio_dynomite.model import Level
+from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.testing import sim_admin
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.machine import Machine, Storage
@@ -323,6 +324,11 @@ class SimCluster:
         assert pairs, f"a link needs two different nodes, not {sources!r} and {targets!r}"
         for source, target in pairs:
             self._simulation.network.cut(source, target)
+
+    def forbid_tunnels(self) -> None:
+        """Let the running nodes carry no cut link for others, like those of 0.3.0."""
+        for machine in self._running(""):
+            machine.node.coordinator.own.flags &= ~Ability.TUNNELS
 
     def delay(self, sources: str, targets: str, seconds: float, *, is_one_way: bool = False) -> None:
         """Let data between these nodes take so much longer, also after `heal`."""
