@@ -285,7 +285,8 @@ def test_a_push_does_not_outlive_a_write_to_its_own_primary(
     send(client, "RPUSH {JOB} x" if gap_s else "SET JOB 1; RPUSH {JOB} x", job)
     cluster.wait(4)
 
-    assert cluster.ask(HERE, f"EXISTS {job} {{{job}}}") == 0
+    # At a quorum level, the write is sent again.
+    assert cluster.ask(HERE, f"EXISTS {job} {{{job}}}") == (0 if level == ONE else 2)
 
 
 @pytest.mark.parametrize("is_noticed", [False, True])

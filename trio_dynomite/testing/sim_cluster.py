@@ -28,7 +28,6 @@ from trio_dynomite.config.nodes import NodeSettings
 from trio_dynomite.config.settings import Settings, UserSettings
 from trio_dynomite.membership.seeds import ListedSeeds
 from trio_dynomite.model import Level
-from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.testing import sim_admin
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.machine import Machine, Storage
@@ -327,8 +326,7 @@ class SimCluster:
 
     def forbid_tunnels(self) -> None:
         """Let the running nodes carry no cut link for others, like those of 0.3.0."""
-        for machine in self._running(""):
-            machine.node.coordinator.own.flags &= ~Ability.TUNNELS
+        self._simulation.forbid_tunnels()
 
     def delay(self, sources: str, targets: str, seconds: float, *, is_one_way: bool = False) -> None:
         """Let data between these nodes take so much longer, also after `heal`."""

@@ -21,6 +21,7 @@ from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.errors import CommandError
 from trio_dynomite.membership.seeds import ListedSeeds
 from trio_dynomite.model import Level, NodeState
+from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.protocol.pipe import Lost
 from trio_dynomite.protocol.replies import error
 from trio_dynomite.testing.client import Client, OnReply
@@ -206,6 +207,12 @@ class Simulation:
         self.hosts[host] = name
         nodes = [evolve(one, host=host) if one is own else one for one in node.settings.nodes]
         node.settings = evolve(node.settings, nodes=tuple(nodes))
+
+    def forbid_tunnels(self) -> None:
+        """As in `SimCluster`."""
+        for node in self.nodes.values():
+            if node.is_up:
+                node.coordinator.own.flags &= ~Ability.TUNNELS
 
     def isolate(self, names: Iterable[str]) -> None:
         """Cut these nodes off from all others, in both directions."""

@@ -152,6 +152,7 @@ def test_writes_at_dc_one_are_spared_in_both_parts_of_a_divided_replica_set() ->
     node = simulation.nodes[first]
     cluster.lose(first, f"SET {B} 90; SET {C} 110")
     divide_the_successors_rack(cluster)
+    simulation.forbid_tunnels()
     simulation.network.cuts -= {(first, "d"), ("d", first)}
     simulation.run_for(4.0)
     assert node.coordinator.table.of_key(A.encode()) is not node.coordinator.table.of_key(B.encode())

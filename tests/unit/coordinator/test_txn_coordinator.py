@@ -85,7 +85,7 @@ def test_script_ends_with_the_connection_once_its_first_deadline_has_passed() ->
     cluster, client = with_jobs([1, 1, 1])
     network, node = cluster.simulation.network, cluster.simulation.nodes[cluster.txn_coordinator]
     network.delay_min_s = network.delay_max_s = 0.04
-    client.send(CLEAN)
+    replies = client.send(CLEAN)
     cluster.run_until(lambda: cluster.count("locked") > 2 * JOBS - WINDOW)
     (acceptor,) = [
         one for one in node.coordinator.roster.acceptors if one.peer.name == client.connection.node.name
@@ -93,6 +93,7 @@ def test_script_ends_with_the_connection_once_its_first_deadline_has_passed() ->
     node.turn(lambda: acceptor.pipe.close("for the test"))
 
     cluster.run_until(lambda: not cluster.has_locks, 15)
+    print(replies)
     assert cluster.client(cluster.txn_coordinator)("LLEN jobs") == JOBS
 
 
@@ -114,6 +115,7 @@ def holding_locks(cluster: Cluster, name: str) -> Callable[[], None]:
 
 
 def cut(cluster: Cluster, *names: str) -> None:
+    cluster.simulation.forbid_tunnels()
     for one, other in permutations(names):
         cluster.simulation.network.cut(one, other)
 
