@@ -81,8 +81,11 @@ def test_script_locks_keys_for_longer_than_any_timeout_while_others_are_served(
     assert [note for note in simulation.notes if "peer.down" in note] == []
 
 
-def test_script_ends_with_the_connection_once_its_first_deadline_has_passed() -> None:
+@pytest.mark.parametrize("level", ["DC_ONE", "DC_QUORUM"])
+def test_script_ends_with_the_connection_once_its_first_deadline_has_passed(level: str) -> None:
+    """At a quorum level, its client's node sends it again."""
     cluster, client = with_jobs([1, 1, 1])
+    client(f"DYNO_CONFIG:CONN_CONSISTENCY {level}")
     network, node = cluster.simulation.network, cluster.simulation.nodes[cluster.txn_coordinator]
     network.delay_min_s = network.delay_max_s = 0.04
     replies = client.send(CLEAN)
@@ -93,8 +96,8 @@ def test_script_ends_with_the_connection_once_its_first_deadline_has_passed() ->
     node.turn(lambda: acceptor.pipe.close("for the test"))
 
     cluster.run_until(lambda: not cluster.has_locks, 15)
-    print(replies)
-    assert cluster.client(cluster.txn_coordinator)("LLEN jobs") == JOBS
+    left = cluster.client(cluster.txn_coordinator)("LLEN jobs")
+    assert left == JOBS if level == "DC_ONE" else (left, replies) == (0, [JOBS])
 
 
 def holding_locks(cluster: Cluster, name: str) -> Callable[[], None]:
