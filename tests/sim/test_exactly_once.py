@@ -82,3 +82,16 @@ def test_a_write_at_dc_one_is_not_repeated():
     cluster.pause("a1")
 
     assert cluster.ask("b2", f"INCR {key}", level="DC_ONE").startswith("UNKNOWN")
+
+
+def test_a_write_that_its_primary_holds_after_a_refusal_outlasts_that_primary():
+    cluster, key, client = six_nodes()
+    cluster.cut("a1", "b1 c1")
+    cluster.wait(0.7)  # until its leases have ended
+
+    replies = client.send(f"INCR {key}")
+    cluster.wait(0.05)
+    cluster.kill("a1")
+    cluster.wait_until(lambda: replies)
+
+    assert replies == [1]

@@ -67,3 +67,13 @@ def test_no_tunnel_opens_to_a_node_that_hangs_or_restarts():
         cluster.wait(3)
 
     assert not cluster.logged("peer.tunnel")
+
+
+def test_a_slow_direct_handshake_is_not_replaced_by_another_tunnel():
+    cluster = with_cut_link()
+    cluster.delay("a1", "b1", 0.12)
+
+    cluster.heal()
+    cluster.wait(4)
+
+    assert len(cluster.logged("peer.tunnel")) == 2

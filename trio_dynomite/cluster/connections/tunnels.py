@@ -13,6 +13,7 @@ The link is the same as any other, so requests, replication, locks and messages 
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable
 from functools import partial
 
@@ -54,11 +55,12 @@ class Tunnels:
 
     def beat(self) -> None:
         """Ask who reaches the peers that this node does not."""
-        if not (lost := list(filter(self._is_lost, self.roster.awake))):
+        lost = [peer for peer in self.roster.awake if self._is_lost(peer) and not self._is_connecting(peer)]
+        if not lost:
             return
         self._beats += 1
-        able = list(filter(self._may_carry, self.roster.awake))
-        able = (able * 2)[self._beats * _ASKED_MAX % (len(able) or 1) :][: len(able)]
+        able = deque(filter(self._may_carry, self.roster.awake))
+        able.rotate(self._beats)
         for peer in lost:
             sharing = {name for names in self.roster.local_groups() if peer.name in names for name in names}
             for via in sorted(able, key=lambda one: one.name not in sharing)[:_ASKED_MAX]:
@@ -67,8 +69,13 @@ class Tunnels:
     def _is_lost(self, peer: Peer) -> bool:
         if peer.is_up or peer.refusal or self.roster.is_far(peer) or peer.is_tunnelled:
             return False
-        waited_s = self.roster.turn.mono_s - peer.since_s
-        return peer.hangs or peer.liveness is Liveness.DOWN or waited_s > self.roster.settings.heartbeat_s
+        silent_s = self.roster.turn.mono_s - peer.leased_s
+        return peer.liveness is Liveness.DOWN or silent_s > self.roster.settings.lease_s
+
+    def _is_connecting(self, peer: Peer) -> bool:
+        """Whether a direct link may be about to open. A tunnel would replace it."""
+        then_s = self.roster.turn.mono_s - 2 * self.roster.settings.heartbeat_s
+        return peer.link is not None and peer.link.heard_s > then_s
 
     def _may_carry(self, peer: Peer) -> bool:
         roster, link = self.roster, peer.link

@@ -18,7 +18,15 @@ from trio_dynomite.cluster.links.link import NO_LANE, LanePlace
 from trio_dynomite.cluster.liveness.peer import Liveness, Peer
 from trio_dynomite.cluster.replication.batch import is_undone, nothing_done
 from trio_dynomite.commands.spec import CommandSpec, Routing
-from trio_dynomite.coordinator.forwarding.group import REFUSED, Failure, Group, NotRun, Unknown, final_reply
+from trio_dynomite.coordinator.forwarding.group import (
+    REFUSED,
+    Failure,
+    Group,
+    NotRun,
+    Unknown,
+    final_reply,
+    takes_tickets,
+)
 from trio_dynomite.coordinator.forwarding.parts import Member, Part, Whole, spec_of, undone
 from trio_dynomite.coordinator.requests import primary_reads
 from trio_dynomite.coordinator.requests.internal_commands import for_primary, may_change, only_reads
@@ -88,7 +96,7 @@ class Forward(Request):
             return True
         if lane.waits_here and lane.is_behind_one_here(self):
             return False
-        if self.ticket is not None and (replica_set.is_retired or lane.peer is not None):
+        if self.ticket is not None and (replica_set.is_retired or (lane.under_way and lane.peer)):
             return not lane.under_way and self._go_back(lane)
         if self.is_repeated and self.order < lane.last_run:
             self.done(
@@ -100,7 +108,7 @@ class Forward(Request):
         if lane.under_way and lane.peer is not None:
             peer = lane.peer
             may_follow = lane.follows(replica_set.primary if self.spec.write else peer)
-            # A held lane gets no tickets, so it must end.
+            # The peer may be passing the lane on, and would return a request with a ticket.
             may_follow &= not lane.is_held or peer in self.tried
             if may_follow and (self.spec.write or replica_set.knows(peer)):
                 self._send(lane, peer)
@@ -118,7 +126,7 @@ class Forward(Request):
         return True
 
     def _go_elsewhere(self, lane: Lane) -> bool:
-        if lane.client.stays or self.ticket is not None:
+        if lane.client.stays or (self.ticket is not None and not self.replica_set.is_primary):
             return self._go_back(lane)
         self.replica_set.use()
         if self.spec.write:
@@ -144,12 +152,16 @@ class Forward(Request):
 
     def _primary(self) -> Peer | None:
         """Return the primary, if it can be asked. One that refused is asked once more, and then holds the
-        request."""
+        request. It passes on only one without a ticket, which takes a third attempt."""
         primary = self.replica_set.primary
         if primary is None or not primary.is_open:
             return None
         assert self.lane is not None
-        attempts = 1 if self.lane.client.is_remote else 2
+        attempts = (
+            1
+            if self.lane.client.is_remote
+            else 2 + takes_tickets(primary, self.replica_set, self.write_level)
+        )
         return primary if self.tried.count(primary) < attempts else None
 
     def _run_in_new_ring(self, lane: Lane) -> bool:
@@ -228,8 +240,10 @@ class Forward(Request):
         self.tried.append(peer)
         self._group = group = Group(forwarder.groups, self.replica_set, peer, self._replied, self._failed)
         options = options_of(self)
+        # A storage server runs the commands of modules, so their replies are not recorded.
+        wants_ticket = writes and not self.spec.is_module and self.tried.count(peer) <= 2
         forwarder.groups.send_one(
-            group, options, self.args, place, self.deadline_s, writes=writes, is_module=self.spec.is_module
+            group, options, self.args, place, self.deadline_s, writes=writes, wants_ticket=wants_ticket
         )
 
     def _replied(self, replies: list[bytes]) -> None:

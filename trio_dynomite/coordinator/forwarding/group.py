@@ -85,6 +85,11 @@ def final_reply(failure: Failure, *, is_write: bool) -> bytes | None:
     return nothing_done(failure.reason) if is_write else _NO_ANSWER
 
 
+def takes_tickets(peer: Peer, replica_set: ReplicaSet, level: Level) -> bool:
+    """Whether a peer records the replies of such writes, and rolls back those that no majority has."""
+    return bool(level and replica_set.has_quorum_frames and peer.flags & _TICKETS)
+
+
 @define(eq=False)
 class Group:
     """Requests that are with another node. One of its two functions is called, once."""
@@ -170,9 +175,8 @@ class GroupSender:
     inquire: Callable[[Group], None] = field(init=False)
     _tickets: int = 0
 
-    def _give_ticket(self, group: Group, level: Level, requests: Any, place: LanePlace = NO_LANE) -> None:
-        """Give writes a ticket if they would be rolled back, unless the peer may pass them on."""
-        if level and group.replica_set.has_quorum_frames and group.peer.flags & _TICKETS and not place[2]:
+    def _give_ticket(self, group: Group, level: Level, requests: Any) -> None:
+        if takes_tickets(group.peer, group.replica_set, level):
             self._tickets += 1
             group.ticket = (self.identity.run >> 1) + self._tickets  # a run has 64 random bits
             group.requests, group.level, group.sent_ms = requests, level, self.turn.steady_ms
@@ -187,15 +191,15 @@ class GroupSender:
         until_s: float,
         *,
         writes: bool,
-        is_module: bool = False,
+        wants_ticket: bool = False,
     ) -> None:
-        """Send a request that already waits, with its own deadline. A module's reply is not recorded."""
+        """Send a request that already waits, with its own deadline."""
         peer = group.peer
         assert peer.link is not None
         group.replica_set.use()
         self.counters.forwarded += 1
-        if writes and not is_module:
-            self._give_ticket(group, options[1], [args], place)
+        if wants_ticket:
+            self._give_ticket(group, options[1], [args])
         peer.link.serve(options, [args], place, group.answered, until_s, writes=writes, ticket=group.ticket)
 
     def send_many(
@@ -218,7 +222,7 @@ class GroupSender:
         self.counters.forwarded += len(requests)
         until_s = self.deadlines.watch(group, self.turn.mono_s, self.deadlines.within(until_ms, self.turn))
         if writes:
-            self._give_ticket(group, options[1], requests, place)
+            self._give_ticket(group, options[1], requests)
         link.serve(options, requests, place, group.answered, until_s, writes=writes, ticket=group.ticket)
         return until_s
 
