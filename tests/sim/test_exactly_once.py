@@ -95,3 +95,25 @@ def test_a_write_that_its_primary_holds_after_a_refusal_outlasts_that_primary():
     cluster.wait_until(lambda: replies)
 
     assert replies == [1]
+
+
+def test_a_new_owner_waits_for_the_last_writes_of_a_slow_previous_one():
+    """The clients of that node have no tickets."""
+    cluster, replies = SimCluster.started(settings={"cluster.primaries": "one rack"}), []
+    cluster.delay("a1", "b1 c1", 0.15, is_one_way=True)
+    keys = [cluster.key_of("a1", prefix) for prefix in "klmnopqr"]
+
+    def write():
+        client = cluster.connect("a1")
+        client.send(*[f"INCR {key}" for key in keys], then=replies.extend)
+        cluster.after(2, client.close)
+
+    cluster.edit("a2 a1 b1 c1")
+    cluster.reload()
+    cluster.start()
+    cluster.wait_until(
+        lambda: write() or any("a2" in cluster.replicas("a1", key) for key in keys), every_s=0.05
+    )
+    cluster.wait(2)
+
+    assert {type(reply) for reply in replies} == {int}, [one for one in replies if isinstance(one, str)]

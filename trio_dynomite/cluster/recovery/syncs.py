@@ -24,7 +24,7 @@ from trio_dynomite.topology.spans import Spans
 
 _AGAIN_S = 1.0
 """Between two syncs with a peer that withholds keys which this node waits for."""
-_LAST_WRITES_S = 0.5
+_LAST_WRITES_S = 1.0
 """The longest wait for the last writes of a former primary."""
 
 
@@ -74,11 +74,18 @@ class Syncs:
         return not all(map(self.roster.is_far, peers))
 
     def let_finish(self, primaries: list[Peer]) -> None:
-        """Begin no sync until these primaries of the previous ring use the new one, or a moment has passed.
+        """Begin no sync for a moment, until the primaries of the previous ring have left it and settled.
 
         A replica that a new primary has read drops their last writes, whose clients would get UNKNOWN."""
-        self._former_primaries = primaries
+        self._former_primaries = list(dict.fromkeys(primaries))
         self._hold()
+        self._settle_moved()
+
+    def _settle_moved(self) -> None:
+        """A primary's report of the new ring can overtake its last frames, which may wait for its disk."""
+        for primary in [one for one in self._former_primaries if one.has_same_ring]:
+            self._former_primaries.remove(primary)
+            self.let_settle(primary, ())
 
     def let_settle(self, primary: Peer, spans: Spans) -> None:
         """Like `let_finish`, until a primary that this node replaces has committed its last writes."""
@@ -96,14 +103,15 @@ class Syncs:
     def is_held(self) -> bool:
         """Whether no sync may begin."""
         return self.roster.turn.mono_s < self._held_until_s and (
-            bool(self._unanswered)
-            or any([one.is_serving and not one.has_same_ring for one in self._former_primaries])
+            bool(self._unanswered) or any([one.is_serving for one in self._former_primaries])
         )
 
     def tick(self) -> None:
         """Start a sync with every serving neighbour that this node is not in sync with."""
         if self.is_held:
+            self._settle_moved()
             return
+        self._former_primaries = []
         roster, wanted = self.roster, self._wanted()
         if roster.own.state.is_warming:
             # Copy from the local datacenter first; little is left to fetch from others then.
