@@ -186,7 +186,7 @@ def collect_without_the_replicas(patch: pytest.MonkeyPatch) -> None:
         (lead_without_agreement, "storm", 12),
         (deliver_no_hints, "storm", 0),
         (remove_without_a_tombstone, "storm", 38),
-        (tally_on_any_base, "parted", 210),
+        (tally_on_any_base, "parted", 427),
         (patch_any_parent, "parted", 0),
         (forget_an_elements_digest, "storm", 0),
         (tell_a_transaction_in_two_frames, "storm", 12),

@@ -25,7 +25,7 @@ def test_two_nodes_with_one_name_are_a_problem(event: EventKind, kind: str) -> N
     subject = make_subject(hosts=("127.0.0.1",))
     roster = subject.coordinator.roster
     subject.coordinator.cluster.detector.gossip_view = view = GossipView(
-        roster, subject.coordinator.cluster.identity, {}, Mock()
+        roster, subject.coordinator.cluster.identity, {}, Mock(settings=Mock(interval_s=1.0))
     )
     view.hear([Event(event, Mock(), "10.0.0.9:7101")])
     assert kinds(subject) == [kind]
