@@ -18,6 +18,7 @@ from attrs import define, field
 
 from tests.chaos.lab import Cuts, Pair
 from trio_dynomite.protocol.frames import FrameReader
+from trio_dynomite.protocol.messages import Knock
 
 PEER_PORT = 7001
 _CHUNK = 1 << 16
@@ -132,7 +133,7 @@ class RelayLab(Cuts):
         async with near:
             try:
                 first = await near.receive_some(_CHUNK)
-                caller = _caller(first)
+                caller = self._knocker(host) if first == Knock().encoded() else _caller(first)
                 if caller is None:
                     return
                 await self._until_open((caller, host))
@@ -140,6 +141,11 @@ class RelayLab(Cuts):
             except (trio.BrokenResourceError, trio.ClosedResourceError, OSError):
                 return
             await self._pass(Passage(near, far, (caller, host)), first)
+
+    def _knocker(self, host: int) -> int:
+        """A knock names no caller. It counts as that of a node whose link is cut, if there is one."""
+        cut = [one for one in self._sockets if self.is_cut((one, host)) or self.is_cut((host, one))]
+        return cut[0] if cut else host
 
     async def _pass(self, passage: Passage, first: bytes) -> None:
         self._passages.add(passage)
