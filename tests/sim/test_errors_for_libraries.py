@@ -10,7 +10,7 @@ CLOSING = {"consistency.close_on_unknown": True}
 
 
 @pytest.mark.parametrize("first", ["SET {} v", "GET {}", "BLPOP {} 1"])
-def test_noreplicas_begins_no_pipeline_that_has_written(first: str, has_core: bool) -> None:
+def test_noreplicas_begins_no_pipeline_of_go_redis_that_has_written(first: str, has_core: bool) -> None:
     cluster = SimCluster.started("a1 a2 b1 b2 c1 c2", has_core=has_core)
     lost, kept = cluster.key_of("a1"), cluster.key_of("a2")
     cluster.kill(" ".join(cluster.replicas("a1", lost)[1:]))
@@ -19,11 +19,17 @@ def test_noreplicas_begins_no_pipeline_that_has_written(first: str, has_core: bo
 
     for count, node in enumerate(cluster.running, 1):
         client = cluster.connect(node)
+        client.ask("CLIENT SETINFO LIB-NAME go-redis(,go1.24)" if count % 2 else "HELLO 3")
         error, counted = client.pipeline(refused, f"INCR {kept}")
         assert (error.split()[0], "NOREPLICAS" in error, counted) == ("TIMEOUT", True, count)
         assert client.ask(refused).startswith("NOREPLICAS ")
         counts = cluster.info(node, "errorstats")
         assert counts["errorstat_TIMEOUT"] == counts["errorstat_NOREPLICAS"] == "count=1"
+
+    for greeting in (["PING"], ["HELLO 3", "CLIENT SETINFO LIB-NAME redis-py"]):
+        other = cluster.connect("a1")
+        other.ask(*greeting)
+        assert other.pipeline(refused, f"INCR {kept}")[0].startswith("NOREPLICAS ")
 
 
 @pytest.mark.parametrize("primary", ["a1", "b1"])

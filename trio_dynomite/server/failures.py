@@ -1,8 +1,8 @@
 """Adapt the cluster's errors to what libraries do about them, just before they leave. Pure.
 
 1. In Redis, NOREPLICAS refuses all writes of a server. So go-redis repeats a whole pipeline whose first reply
-   it is. Here it can concern only some keys. If a later request may write, the error therefore begins with
-   TIMEOUT, which also means that nothing was written, and on which no library acts.
+   it is. Here it can concern only some keys. If a later request may write, that library therefore gets
+   TIMEOUT, which also means that nothing was written. All others get the word that their programs match.
 2. No library knows UNKNOWN, but all know a connection that ends without a reply, which means the same. With
    `consistency.close_on_unknown`, they get that instead.
 """

@@ -10,6 +10,13 @@ def is_ours(library: bytes) -> bool:
     return library == b"trio-dynomite"
 
 
+def repeats_pipelines(library: bytes, resp: int) -> bool:
+    """Whether the client sends a whole pipeline again if its first reply is NOREPLICAS: go-redis.
+
+    With `DisableIdentity`, it sends no name, but still asks for RESP3."""
+    return library.startswith(b"go-redis") or (not library and resp == 3)
+
+
 def probes_for_mode(library: bytes, client_name: bytes) -> bool:
     """Whether the client takes a server for whatever it answers, in any mode: StackExchange.Redis.
 

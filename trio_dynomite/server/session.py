@@ -146,7 +146,10 @@ class Session(Paced):
         if self.replication or libraries.is_ours(self.library):
             self.pipe.write(data)
             return
-        if data.startswith(failures.REFUSED) and self._may_write_behind(data, rest):
+        would_repeat = data.startswith(failures.REFUSED) and libraries.repeats_pipelines(
+            self.library, self.resp
+        )
+        if would_repeat and self._may_write_behind(data, rest):
             data = failures.as_timeout(data)
             self.server.statistics.tallies.reworded("NOREPLICAS", "TIMEOUT")
         may_close = self.server.settings.consistency.close_on_unknown and failures.UNKNOWN in data

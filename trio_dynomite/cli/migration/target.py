@@ -175,7 +175,7 @@ class Target:
     def _keep_level_reachable(self, replies: Sequence[Any]) -> None:
         """Return to the cluster's own level if too few replicas are up for the raised one."""
         errors = [str(reply) for reply in replies if isinstance(reply, Exception)]
-        if self._is_raised and (why := next((one for one in errors if _NO_QUORUM in one), "")):
+        if self._is_raised and (why := next((one for one in errors if one.startswith(_NO_QUORUM)), "")):
             self._is_raised = False
             self._warn(
                 f"{self.name}: {why}. The copy continues at the cluster's level, DC_ONE: repeat it if another"
