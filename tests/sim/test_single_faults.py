@@ -26,6 +26,10 @@ def test_a_killed_node_causes_no_error_in_other_setups(nodes, storage, level):
     assert check_single_fault(2, "kill", nodes, storage, level) < DOWN_AFTER_S
 
 
+def test_late_answers_do_not_hide_a_cut_in_one_direction():
+    assert check_single_fault(128) < DOWN_AFTER_S + 0.5
+
+
 @pytest.mark.parametrize("seed", range(FIRST, FIRST + SEEDS))
 def test_a_random_fault_causes_no_error(seed):
     assert check_single_fault(seed) < 2 * DOWN_AFTER_S

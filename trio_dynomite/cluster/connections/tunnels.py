@@ -69,8 +69,7 @@ class Tunnels:
     def _is_lost(self, peer: Peer) -> bool:
         if peer.is_up or peer.refusal or self.roster.is_far(peer) or peer.is_tunnelled:
             return False
-        silent_s = self.roster.turn.mono_s - peer.leased_s
-        return peer.liveness is Liveness.DOWN or silent_s > self.roster.settings.lease_s
+        return peer.liveness is Liveness.DOWN or self._is_unanswered(peer)
 
     def _is_connecting(self, peer: Peer) -> bool:
         """Whether a direct link may be about to open. A tunnel would replace it."""
@@ -108,6 +107,7 @@ class Tunnels:
         if opened.target == self.roster.node.name:
             pipe = self._add(acceptor.pipe, opened.number, acceptor.peer.name)
             pipe.handler = self.accept(pipe, opened.source)
+            self._give_up_direct(self.roster.peers.get(opened.source))
         elif (link := self._link_to(opened.target)) is not None:
             pipe = self._add(acceptor.pipe, opened.number, acceptor.peer.name)
             onward = self._dial(link, acceptor.peer.name, opened.target)
@@ -115,7 +115,15 @@ class Tunnels:
         else:
             acceptor.write(Tunnelled(opened.number, None))
 
+    def _give_up_direct(self, peer: Peer | None) -> None:
+        """If only the way to the peer is cut, its late answers would keep the link from looking silent."""
+        if peer and peer.link and peer.is_open and not peer.is_tunnelled and self._is_unanswered(peer):
+            peer.link.close("it answers no ping, and calls through a tunnel")
+
     # Everywhere
+
+    def _is_unanswered(self, peer: Peer) -> bool:
+        return self.roster.turn.mono_s - peer.leased_s > self.roster.settings.lease_s
 
     def _add(self, carrier: PeerPipe, number: int, via: str) -> TunnelPipe:
         forget = partial(self._pipes.pop, (carrier, number))
