@@ -133,7 +133,7 @@ class RelayLab(Cuts):
         async with near:
             try:
                 first = await near.receive_some(_CHUNK)
-                caller = self._knocker(host) if first == Knock().encoded() else _caller(first)
+                caller = _caller(first)
                 if caller is None:
                     return
                 await self._until_open((caller, host))
@@ -141,11 +141,6 @@ class RelayLab(Cuts):
             except (trio.BrokenResourceError, trio.ClosedResourceError, OSError):
                 return
             await self._pass(Passage(near, far, (caller, host)), first)
-
-    def _knocker(self, host: int) -> int:
-        """A knock names no caller. It counts as that of a node whose link is cut, if there is one."""
-        cut = [one for one in self._sockets if self.is_cut((one, host)) or self.is_cut((host, one))]
-        return cut[0] if cut else host
 
     async def _pass(self, passage: Passage, first: bytes) -> None:
         self._passages.add(passage)
@@ -208,9 +203,10 @@ class RelayLab(Cuts):
 
 
 def _caller(first: bytes) -> int | None:
-    """The host that opens a connection, by its HELLO."""
+    """The host that opens a connection, by its HELLO or knock."""
     frames = FrameReader().feed(first)
     if not frames:
         return None
-    name = str(frames[0][1][_NAME])
+    kind, fields = frames[0]
+    name = str(fields[0 if kind == Knock.kind else _NAME])
     return int(name.removeprefix("node")) if name.startswith("node") else None

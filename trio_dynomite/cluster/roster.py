@@ -80,6 +80,10 @@ class Roster:
         """The replicas of each range in this node's datacenter."""
         return {part.placement.in_datacenter(self.node.datacenter) for part in self.own.ring.ranges}
 
+    def groups_of(self, name: str) -> list[tuple[str, ...]]:
+        """Those of `local_groups` to which a node belongs."""
+        return [names for names in self.local_groups() if name in names]
+
     def are_in_order(self, node_id: int) -> bool:
         """As in `Conflicts`. A peer that has not connected in this run is taken to write like this node."""
         return bool(self.own.flags & Condition.ONLY_QUORUMS) and any(

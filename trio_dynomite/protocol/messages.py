@@ -293,7 +293,7 @@ class Tunnelled(Message):
 
 
 class Knock(Message):
-    """Instead of `Hello`, tries whether data passes. The answer has a name; then the connection ends."""
+    """Instead of `Hello`, tries whether data passes. Both sides say their names; then the connection ends."""
 
     kind = Kind.KNOCK
 

@@ -50,7 +50,7 @@ class QuorumCheck:
                 connected = {peer.name for peer in roster.peers.values() if peer.is_open}
                 is_soon = not self._may_have_lost_writes(read | connected)
             else:
-                groups = [names for names in roster.local_groups() if roster.node.name in names]
+                groups = roster.groups_of(roster.node.name)
                 own.data = own.data.recovered(
                     were_most_recovering=any(map(self._are_most_recovering, groups))
                 )

@@ -56,7 +56,7 @@ class Dialer:
     def connected(self, peer: Peer, pipe: LinkPipe) -> Link | Knocker:
         """Use a new direct connection. The caller closes a `Knocker` that gets no answer."""
         if peer.link is not None and peer.link.via and not peer.link.may_be_direct:
-            return Knocker(peer.link, pipe)
+            return Knocker(peer.link, pipe, self.roster.node.name)
         return self.open_link(peer, pipe)
 
     def open_link(self, peer: Peer, pipe: LinkPipe) -> Link:

@@ -62,7 +62,7 @@ class Tunnels:
         able = deque(filter(self._may_carry, self.roster.awake))
         able.rotate(self._beats)
         for peer in lost:
-            sharing = {name for names in self.roster.local_groups() if peer.name in names for name in names}
+            sharing = {name for names in self.roster.groups_of(peer.name) for name in names}
             for via in sorted(able, key=lambda one: one.name not in sharing)[:_ASKED_MAX]:
                 self.roster.broadcasts.send(via, Reaches(peer.name), partial(self._open, peer, via))
 
@@ -154,12 +154,13 @@ class Knocker:
 
     tunnelled: Link
     pipe: Pipe
+    caller: str
     on_closed: Callable[[], None] = lambda: None
     was_welcome: bool = False
     _received: bytes = b""
 
     def __attrs_post_init__(self) -> None:
-        self.pipe.write(Knock().encoded())
+        self.pipe.write(Knock(self.caller).encoded())
 
     def received(self, data: bytes) -> None:
         """Take the peer's answer."""

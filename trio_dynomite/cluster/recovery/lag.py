@@ -69,13 +69,9 @@ class Lag:
             return False
         return not peer.is_open or peer.pinged_s < self._returned_s
 
-    def _groups(self) -> list[tuple[str, ...]]:
-        """The replicas of each of this node's ranges, in its datacenter."""
-        return [names for names in self.roster.local_groups() if self.roster.node.name in names]
-
     def _replicas(self) -> list[Peer]:
-        """The peers among them."""
-        names = {name for group in self._groups() for name in group}
+        """The peers that share a range with this node, in its datacenter."""
+        names = {name for group in self.roster.groups_of(self.roster.node.name) for name in group}
         return [peer for peer in self.roster.awake if peer.name in names]
 
     def _was_away(self, peer: Peer) -> bool:
@@ -83,7 +79,7 @@ class Lag:
 
         Half are enough if this node was paused meanwhile. If they share none, that must hold for all ranges,
         and not for a long script, during which nobody takes over."""
-        roster, groups = self.roster, self._groups()
+        roster, groups = self.roster, self.roster.groups_of(self.roster.node.name)
         if shared := [names for names in groups if peer.name in names]:
             return any([self._are_silent(names, was_paused=self._woke_s > peer.leased_s) for names in shared])
         if roster.is_far(peer) or roster.turn.mono_s - roster.busy.busy_s < roster.settings.down_after_s:

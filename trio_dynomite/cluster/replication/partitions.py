@@ -65,7 +65,7 @@ class Partitions:
         """Note if this node serves a range without most of its replicas, so that its writes may conflict."""
         me, own = self.roster.node, self.roster.own
         present = {me.name, *[peer.name for peer in self.roster.awake if peer.is_open]}
-        groups = [names for names in self.roster.local_groups() if me.name in names]
+        groups = self.roster.groups_of(me.name)
         is_alone = any([2 * len(present.intersection(names)) <= len(names) for names in groups])
         if is_alone:
             own.flags |= int(Condition.WAS_ALONE)
