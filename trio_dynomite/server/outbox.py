@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, ClassVar
 
 from attrs import define, field
 
@@ -46,6 +46,7 @@ class Outbox:
     """The writes in the queue, for which pushes and messages wait."""
     share: Callable[[ReplicaSet], bool] | None = field(default=None, init=False)
     """The replica sets that its latest command on all keys covers; None: all."""
+    ticket: ClassVar[None] = None
     client: Client | None = field(default=None, init=False)
     """The client in the native core, if there is one."""
     _queue: deque[Place] = field(factory=deque, init=False)

@@ -32,8 +32,8 @@ from trio_dynomite.coordinator.blocking.moves import Move
 from trio_dynomite.coordinator.blocking.split import MOVES, STREAMS, check_groups, joined, split
 from trio_dynomite.coordinator.blocking.undo import to_put_back
 from trio_dynomite.coordinator.blocking.wait_queue import HOLD_S, QueueEntry, WaitingRoom
-from trio_dynomite.coordinator.forwarding.forward import may_wait
 from trio_dynomite.coordinator.forwarding.group import REFUSED, Failure, Group, final_reply
+from trio_dynomite.coordinator.forwarding.unserved import may_wait
 from trio_dynomite.coordinator.multi_key.atomic import CROSS_SLOT
 from trio_dynomite.coordinator.requests.internal_commands import AWAIT, INTERNAL, uses_of
 from trio_dynomite.coordinator.requests.lanes import NO_LANES

@@ -178,11 +178,12 @@ class Sent:
         self.deadline_s = groups.send_many(group, _options(bundle), requests, until_ms, writes=writes)
 
     def _failed(self, failure: Failure) -> None:
+        first = 0
         for client, part, requests in self.bundle.each():
             lanes = client.session.lanes
             lane, order = lanes.of(self.bundle.replica_set), lanes.count + 1
             lanes.count += len(requests)
-            its_own, failure = failure.split(len(requests))
+            its_own, first = failure.part(first, len(requests)), first + len(requests)
             apart = self.forwarder.take_apart(
                 client.session,
                 lane,

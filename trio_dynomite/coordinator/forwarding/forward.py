@@ -15,7 +15,7 @@ from attrs import define, field
 
 from trio_dynomite.cluster.bootstrap.initial_sync import InitialSync
 from trio_dynomite.cluster.links.link import NO_LANE, LanePlace
-from trio_dynomite.cluster.liveness.peer import Liveness, Peer
+from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.cluster.replication.batch import is_undone, nothing_done
 from trio_dynomite.commands.spec import CommandSpec, Routing
 from trio_dynomite.coordinator.forwarding.group import (
@@ -28,6 +28,7 @@ from trio_dynomite.coordinator.forwarding.group import (
     takes_tickets,
 )
 from trio_dynomite.coordinator.forwarding.parts import Member, Part, Whole, spec_of, undone
+from trio_dynomite.coordinator.forwarding.unserved import may_wait, refusal, why_unserved
 from trio_dynomite.coordinator.requests import primary_reads
 from trio_dynomite.coordinator.requests.internal_commands import for_primary, may_change, only_reads
 from trio_dynomite.coordinator.requests.lanes import NO_LANES, Lane, Lanes
@@ -249,7 +250,7 @@ class Forward(Request):
     def _replied(self, replies: list[bytes]) -> None:
         self._group = None
         if self.lane is not None and self.is_ordered and _has_run(replies[0]):
-            self.lane.last_run = max(self.lane.last_run, self.order)
+            self.lane.note_run(self.order)
         self.done(replies[0])
 
     def _failed(self, failure: Failure) -> None:
@@ -268,7 +269,7 @@ class Forward(Request):
             self._group.expire()
         elif self.is_waiting and not self._renews():
             writes = may_change(self.spec)
-            if reason := self._why_unserved(writes=writes):
+            if reason := why_unserved(self.replica_set, self, self.forwarder.initial_sync, writes=writes):
                 self.done(nothing_done(reason) if writes else error(f"NOREPLICAS {reason}"))
             elif self._refused_by is not None and not writes:
                 self.done(
@@ -276,27 +277,6 @@ class Forward(Request):
                 )
             else:
                 self._failed(NotRun("no primary became ready in time", is_late=True))
-
-    def _why_unserved(self, *, writes: bool) -> str | None:
-        """Return why too few replicas can serve it; None if they are enough, and only late."""
-        replica_set = self.replica_set
-        shortfall = (
-            replica_set.write_shortfall[self.write_level]
-            if writes
-            else replica_set.read_shortfall[self.read_level]
-        )
-        if replica_set.is_replica and not replica_set.serves and self.forwarder.initial_sync.waits_for:
-            return self.forwarder.initial_sync.waits_for
-        if not replica_set.has_left:  # it has waited for previous replicas
-            return shortfall
-        if replica_set.is_retired:
-            return None
-        uncounted = sorted(
-            [one.name for one in replica_set.copies if one.is_open and not one.counts_for_quorums]
-        )
-        if shortfall and uncounted:
-            return f"{shortfall}; {', '.join(uncounted)} may lack data (see `status`)"
-        return shortfall
 
     def _renews(self) -> bool:
         """Whether it has a second deadline, because a long script here or on its primary took the first.
@@ -488,7 +468,7 @@ class Forwarder:
             if failure.replies and failure.replies[number] != UNDONE:
                 reply = failure.replies[number]
                 if _has_run(reply):
-                    lane.last_run = max(lane.last_run, order + number)
+                    lane.note_run(order + number)
             apart.replies.append(reply or b"")
             if reply is None:
                 apart.missing += 1
@@ -519,23 +499,3 @@ def _final_reply(failure: Failure, spec: CommandSpec, args: list[bytes], *, is_l
     if not (may_change(spec) and isinstance(failure, Unknown) and only_reads(spec, args)):
         return final_reply(failure, is_write=may_change(spec))
     return final_reply(failure, is_write=False) if is_last else error(f"TIMEOUT {failure.reason}")
-
-
-def may_wait(replica_set: ReplicaSet) -> bool:
-    """Whether a replica may soon be back, or this node may soon be ready."""
-    may_answer = any(peer.liveness is not Liveness.DOWN for peer in replica_set.copies)
-    return (
-        replica_set.is_primary
-        or may_answer
-        or (replica_set.is_replica and not replica_set.serves)
-        or replica_set.is_retired
-    )
-
-
-def refusal(replica_set: ReplicaSet, spec: CommandSpec, caller: Caller) -> bytes:
-    """Return the error for a request that no node can serve."""
-    if spec.write:
-        return nothing_done(
-            replica_set.write_shortfall[caller.write_level] or "no replica can become primary"
-        )
-    return error(f"NOREPLICAS {replica_set.read_shortfall[caller.read_level] or 'no replica can answer'}")

@@ -56,9 +56,9 @@ class Failure:
     replies: Sequence[bytes] = ()
     """If the group has a ticket and may have run in part, the reply of each request, or UNDONE."""
 
-    def split(self, count: int) -> tuple[Self, Self]:
-        """Return the failure of the first requests, and that of the rest."""
-        return evolve(self, replies=self.replies[:count]), evolve(self, replies=self.replies[count:])
+    def part(self, first: int, count: int) -> Self:
+        """Return the failure of some of the requests."""
+        return evolve(self, replies=self.replies[first : first + count])
 
 
 class NotRun(Failure):

@@ -106,7 +106,7 @@ class Away:
         )
 
     def _replied(self, replies: Replies) -> None:
-        self.lane.last_run = max(self.lane.last_run, self.order)
+        self.lane.note_run(self.order)
         self.lane.left(self)
         self.pipeline.have(self.at, replies)
 

@@ -33,13 +33,13 @@ from trio_dynomite.coordinator.locks.copies import KEYS_MAX, SAMPLE, Copies, Dra
 from trio_dynomite.coordinator.locks.ledger import Ledger
 from trio_dynomite.coordinator.locks.messages import WINDOW, level_on, may_write
 from trio_dynomite.coordinator.locks.search import Search, StandIns
-from trio_dynomite.coordinator.requests.internal_commands import BEHIND, COMPARE, inner_of, note_passed
-from trio_dynomite.coordinator.requests.request import ReplyTo, Request, over_limit
-from trio_dynomite.coordinator.requests.router import ask
+from trio_dynomite.coordinator.requests.comparison import compare
+from trio_dynomite.coordinator.requests.internal_commands import BEHIND, inner_of, note_passed
+from trio_dynomite.coordinator.requests.request import Request, over_limit
 from trio_dynomite.coordinator.requests.ticket import UNDONE
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.calls import Recall
-from trio_dynomite.protocol.replies import error, is_error
+from trio_dynomite.protocol.replies import error
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.links.broadcast import Reply
@@ -592,21 +592,16 @@ class TxnCoordinator:
             waiter = self.messages.announcer(messages, run.reply).before(waiter)
         # Other datacenters know no locks of this one, so their reads need a majority with the effects.
         if run.keys and (everywhere or (level and run.effects and self._replica_set.remote)):
-            self._compare(waiter, level, run.reply, list(run.keys), self.router.turn.mono_s)
+            self._compare(waiter, level, run.reply, list(run.keys))
         else:
             waiter.done(run.reply)
 
-    def _compare(self, waiter: Waiter, level: Level, reply: bytes, keys: list[bytes], since_s: float) -> None:
+    def _compare(self, waiter: Waiter, level: Level, reply: bytes, keys: list[bytes]) -> None:
         """Answer a request when its keys were given back, and compared at its level."""
 
-        def compared(outcome: bytes) -> None:
-            if is_error(outcome):
-                reason = outcome[1:-2].decode().partition(" ")[2]
-                waiter.done(error(f"UNKNOWN {reason}; this datacenter has the write"))
-            elif len(keys) > WINDOW:
-                self.post.note_progress(since_s)
-                self._compare(waiter, level, reply, keys[WINDOW:], since_s)
-            else:
-                waiter.done(reply)
+        def compared(reason: str | None) -> None:
+            waiter.done(
+                reply if reason is None else error(f"UNKNOWN {reason}; this datacenter has the write")
+            )
 
-        ask(self.router, COMPARE, [COMPARE.name.encode(), *keys[:WINDOW]], (level, level), ReplyTo(compared))
+        compare(self.router, keys, level, compared, partial(self.post.note_progress, self.router.turn.mono_s))

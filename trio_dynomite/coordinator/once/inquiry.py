@@ -14,14 +14,13 @@ from trio_dynomite.coordinator.forwarding.parts import spec_of
 from trio_dynomite.coordinator.once.outcome import Evidence, outcome_of
 from trio_dynomite.coordinator.once.revocation import Revocation
 from trio_dynomite.coordinator.once.witness import Witness
-from trio_dynomite.coordinator.requests.internal_commands import COMPARE, SPAN, inner_of
-from trio_dynomite.coordinator.requests.request import ReplyTo
-from trio_dynomite.coordinator.requests.router import Router, ask
+from trio_dynomite.coordinator.requests.comparison import compare
+from trio_dynomite.coordinator.requests.internal_commands import SPAN, inner_of
+from trio_dynomite.coordinator.requests.router import Router
 from trio_dynomite.coordinator.requests.ticket import UNDONE
 from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.calls import AskReplies, Revoke, Testimony
-from trio_dynomite.protocol.replies import is_error
 
 _UNDER_WAY_S = 1.0
 """A question and its answer may take so long. If they take longer, it is asked again."""
@@ -146,13 +145,13 @@ class Inquiry:
                 spec, inner = inner_of(args[1:]) if is_joint else (spec_of(args), args)
                 keys += spec.keys(inner)
 
-        def compared(outcome: bytes) -> None:
-            if is_error(outcome):
-                group.end(Unknown(outcome[1:-2].decode().partition(" ")[2]))
-            else:
+        def compared(reason: str | None) -> None:
+            if reason is None:
                 group.settle(replies)
+            else:
+                group.end(Unknown(reason))
 
         if keys:
-            ask(self.node.router, COMPARE, [COMPARE.name.encode(), *keys], (level, level), ReplyTo(compared))
+            compare(self.node.router, keys, level, compared)
         else:
             group.settle(replies)

@@ -7,10 +7,8 @@ from collections.abc import Collection, Mapping
 from attrs import frozen
 
 from trio_dynomite.coordinator.requests.ticket import UNDONE
+from trio_dynomite.coordinator.routing.levels import QUORUM_FRAMES_FROM, quorum
 from trio_dynomite.protocol.calls import Testimony
-
-_RACKS_MIN = 3
-"""With fewer, a primary sends no records, and keeps its writes in any case."""
 
 
 @frozen
@@ -45,8 +43,8 @@ def outcome_of(
     `request` is its ticket and place. `replica_sets` are all on which `primary` can have run it."""
     if reply := next(filter(None, [one.replies.get(request) for one in evidence.values()]), None):
         return reply
-    if min(map(len, replica_sets)) < _RACKS_MIN:
-        return None
+    if (racks := min(map(len, replica_sets))) < QUORUM_FRAMES_FROM:
+        return None  # the primary has sent no records, and keeps its writes in any case
     never_got = {
         name for name, one in evidence.items() if one.since_ms < sent_ms and request not in one.replies
     }
@@ -55,4 +53,4 @@ def outcome_of(
         return UNDONE
     # A replica that has got the write may have offered it to these.
     may_have = others - {name for name in never_got if evidence[name].offered_ms < sent_ms}
-    return UNDONE if 2 * (1 + len(may_have)) <= min(map(len, replica_sets)) else None
+    return UNDONE if 1 + len(may_have) < quorum(racks) else None

@@ -25,7 +25,7 @@ from trio_dynomite.coordinator.requests.internal_commands import (
     TRY_READING,
 )
 from trio_dynomite.coordinator.requests.request import ReplyTo, Request, over_limit
-from trio_dynomite.coordinator.requests.ticket import UNDONE, ticket_of
+from trio_dynomite.coordinator.requests.ticket import UNDONE
 from trio_dynomite.coordinator.routing.term import Term
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.calls import CheckToken
@@ -438,7 +438,7 @@ class Quorums:
         self.comparing.uncommitted.mark_quorum(batch, first)
         if not reply:
             return reply
-        if (ticket := ticket_of(caller)) is not None:
+        if (ticket := caller.ticket) is not None:
             ticket.record(batch, [reply])
         announcer = self.messages.announcer(messages, reply) if messages else None
         if batch.effects:
@@ -530,7 +530,7 @@ class Quorums:
         confirmation = Confirmation(
             self.comparing, replica_set, caller.write_level, keys, term=replica_set.succession.term
         )
-        confirmation.reply, confirmation.has_ticket = reply, ticket_of(caller) is not None
+        confirmation.reply, confirmation.has_ticket = reply, caller.ticket is not None
         waiter = _waiter(caller, announcer)
         if (others := self.executor.listed_in_turn.get(replica_set)) is not None:
             terms = [self.term_of(one) for one in (replica_set, *others)]

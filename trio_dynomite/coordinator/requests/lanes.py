@@ -126,6 +126,10 @@ class Lane:
         self.under_way += 1
         self.peer, self.link = peer, None if peer is None else peer.link
 
+    def note_run(self, order: int) -> None:
+        """Note that a request has run on another node."""
+        self.last_run = max(self.last_run, order)
+
     def came_back(self, request: Waiting) -> None:
         """Queue a request that came back undone."""
         if request.is_ordered:

@@ -12,7 +12,7 @@ from attrs import define, field, frozen
 from trio_dynomite.cluster.links.acceptor import Answer
 from trio_dynomite.cluster.replication.batch import Batch, Waiter
 from trio_dynomite.commands.spec import CommandSpec
-from trio_dynomite.coordinator.requests.ticket import Ticket, ticket_of
+from trio_dynomite.coordinator.requests.ticket import Ticket
 from trio_dynomite.data.stamp import NODE_BITS
 from trio_dynomite.model import Level
 
@@ -53,6 +53,10 @@ class Caller(Protocol):
     @property
     def share(self) -> Callable[[ReplicaSet], bool] | None:
         """Which replica sets its commands on all keys cover. None: all."""
+
+    @property
+    def ticket(self) -> Ticket | None:
+        """The ticket of its running request. This node's own clients have none."""
 
     def wait(self, reading: ReplicaSet | None = None) -> Waiter:
         """Return who gets the reply, which comes later. `reading`: the replica set of a read."""
@@ -123,7 +127,7 @@ class Request:
             waiter,
             deadline_s=deadline_s,
             until_ms=until_ms,
-            ticket=ticket_of(caller),
+            ticket=caller.ticket,
             **more,
         )
 

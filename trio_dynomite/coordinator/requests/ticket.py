@@ -48,8 +48,3 @@ class Ticket:
                 return
             del records[:-_IDLE_MAX]
         records.append((self.number, self.at, replies))
-
-
-def ticket_of(caller: object) -> Ticket | None:
-    """Return the ticket of a request. This node's own clients have none."""
-    return getattr(caller, "ticket", None)

@@ -6,6 +6,8 @@ from collections.abc import Mapping, Sequence
 from trio_dynomite.model import Level
 from trio_dynomite.wording import counted
 
+QUORUM_FRAMES_FROM = 3
+"""With fewer racks, there is no majority without the primary."""
 UNREACHABLE = -1
 """In place of a number of peers: the level cannot be reached."""
 VERIFIED = -2

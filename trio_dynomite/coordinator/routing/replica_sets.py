@@ -20,6 +20,7 @@ from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.cluster.replication.batch import Batch
 from trio_dynomite.coordinator.routing.joint_quorum import JointQuorum, lacking_for_quorum
 from trio_dynomite.coordinator.routing.levels import (
+    QUORUM_FRAMES_FROM,
     UNREACHABLE,
     acknowledgements,
     comparisons,
@@ -36,8 +37,6 @@ if TYPE_CHECKING:
     from trio_dynomite.native.clients import ReplicaSet as Native
 
 _CANNOT_STORE = "; replicas whose storage is full or fails do not count"
-_QUORUM_FRAMES_FROM = 3
-"""With fewer racks, there is no majority without the primary."""
 _NOT_LEFT = "needs a majority of the replicas that were before the ring changed"
 _NOT_STARTED = "this node is still opening its storage"
 
@@ -154,7 +153,7 @@ class ReplicaSet:
         self.serves = self.is_replica and is_normal and (has_all_data or self.me not in self.unsynced)
         self._count_replicas(own)
         self.has_quorum_frames = (
-            bool(own.flags & Ability.QUORUM_FRAMES) and len(self.order) >= _QUORUM_FRAMES_FROM
+            bool(own.flags & Ability.QUORUM_FRAMES) and len(self.order) >= QUORUM_FRAMES_FROM
         )
         self.check_ready()
 
