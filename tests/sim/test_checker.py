@@ -75,6 +75,11 @@ def test_errors_and_stalls_are_recorded_for_the_fault_that_caused_them():
     assert (hang.cause, hang.stall_s > 0.5) == ("pause", True)
 
 
+def test_an_error_at_a_healthy_node_is_found():
+    with pytest.raises(AssertionError, match="healthy nodes answer"):
+        check("load 0.05; kill a1 b1; wait 3; expect-no-error")
+
+
 def test_each_of_several_problems_of_one_kind_can_be_expected():
     check("kill a1 b1; wait 3; expect-problem c1 node_down a1; expect-problem c1 node_down b1; end")
 

@@ -35,9 +35,9 @@ def slots(cluster, node):
     return set(cluster.ask_each(node, [f"CLUSTER KEYSLOT {key}" for key in keys]))
 
 
-def refusals(outcome):
-    """The errors that the load of a story has got, without those for an unknown outcome."""
-    return {error for impact in outcome.stage.impacts for error in impact.errors} - {"UNKNOWN"}
+def errors_of(outcome):
+    """The errors that the load of a story has got."""
+    return {error for impact in outcome.stage.impacts for error in impact.errors}
 
 
 @pytest.mark.parametrize("order", list(permutations(["a1", "b1", "c1"])), ids=" ".join)
@@ -57,7 +57,7 @@ def test_a_node_joins_a_rack_in_the_middle_of_the_ring_while_clients_write():
     cluster = outcome.stage.cluster
     cluster.wait_until(lambda: min(slots(cluster, "b1")) > 31, within_s=10, every_s=0.5)
     assert max(slots(cluster, "b2")) <= 31
-    assert not refusals(outcome)
+    assert not errors_of(outcome)
 
 
 def test_nodes_join_both_datacenters_while_clients_write():
@@ -71,7 +71,7 @@ def test_nodes_join_both_datacenters_while_clients_write():
         seed=3,
     )
 
-    assert not refusals(outcome)
+    assert not errors_of(outcome)
 
 
 def test_a_forgotten_node_leaves_its_ranges_to_its_rack():

@@ -99,14 +99,14 @@ class _Author:
                 yield "settle"
 
     def _one_event(self) -> Steps:
-        """One fault or action under load, so that its errors and stalls are its own."""
+        """One fault or action under load, which the clients of the other nodes must not see."""
         name, other = self.rng.sample(self.stage.members, 2)
         events = [[f"{word} {name}"] for word in ("kill", "unplug", "pause", "isolate", "slow", "drain")]
         events.append([f"cut {name} {other}"])
         if self.stage.story.seeds is not None:
             new = self._new_name(rack_of(name))
             events += [[f"add {new} joins=True", f"start {new}"], [f"remove {name}"]]
-        yield from ("load 0.05", *self.rng.choice(events), "wait 3", "load inf", "settle")
+        yield from ("load 0.05", *self.rng.choice(events), "wait 3", "expect-no-error", "load inf", "settle")
 
     def _some(self, names: Sequence[str], most: int = 9) -> list[str]:
         return self.rng.sample(names, self.rng.randint(1, min(most, len(names)))) if names else []

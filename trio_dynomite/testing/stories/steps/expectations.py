@@ -80,6 +80,12 @@ def expect_no_problem(stage: Stage, name: Node, *kinds: Problem) -> None:
     _expect(problems.keys().isdisjoint(kinds or problems), f"{name} reports {problems}")
 
 
+def expect_no_error(stage: Stage) -> None:
+    """Since the last fault or action, no request has failed at a healthy node with three racks or more."""
+    impact = stage.impacts[-1]
+    _expect(not impact.errors, f"healthy nodes answer {dict(impact.errors)} after {impact.cause}")
+
+
 def expect_log(stage: Stage, name: Node, event: Event) -> None:
     """A node has logged this event."""
     _expect(stage.cluster.logged(event, name), f"{name} has not logged {event}")
@@ -115,6 +121,6 @@ def expect_true_status(stage: Stage, name: Node) -> None:
 
 
 EXPECTATIONS = (
-    *(expect_ready, expect_waiting, expect_refused, expect_problem, expect_no_problem),
+    *(expect_ready, expect_waiting, expect_refused, expect_problem, expect_no_problem, expect_no_error),
     *(expect_log, expect_no_log, expect_members, expect_true_status, expect_keys, expect_info),
 )
