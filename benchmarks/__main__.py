@@ -1,8 +1,9 @@
 """Measure workloads in detail and against their targets, or parts of the manual. This writes no file."""
 
 import argparse
+from pathlib import Path
 
-from benchmarks import proc, real_work
+from benchmarks import proc, real_work, versions
 from benchmarks.measure import Plan
 from benchmarks.running import PARTS, prepare, programs, say
 from benchmarks.tables import aligned
@@ -25,7 +26,14 @@ def main(arguments: list[str] | None = None) -> None:
     parser.add_argument("--seconds", type=float, default=0.5, help="the length of a turn; default 0.5")
     sized = ", ".join(workload.name for workload in scaled(1))
     parser.add_argument("--scale", type=float, default=1, help=f"multiplies the data of the parts, {sized}")
+    parser.add_argument(
+        "--beside", type=Path, metavar="CHECKOUT", help="compare workloads with another version"
+    )
     options = parser.parse_args(arguments)
+    if options.beside and not any(options.beside.glob("trio_dynomite/native/*.so")):
+        parser.error(f"{options.beside} has no compiled core: run `sh scripts/venv.sh` in that checkout")
+    if options.beside and PARTS.keys() & options.only:
+        parser.error("--beside compares only workloads, and no parts")
     if options.rounds < 1 or options.seconds <= 0 or options.scale < 0.1:
         parser.error("--rounds must be at least 1, --seconds above 0, and --scale at least 0.1")
     plan = Plan(seconds=options.seconds, rounds=options.rounds, scale=options.scale)
@@ -36,6 +44,8 @@ def main(arguments: list[str] | None = None) -> None:
         say(f"Measuring {name}")
         if name in PARTS:
             texts = list(PARTS[name](plan).values())
+        elif options.beside:
+            texts = [aligned(list(versions.rows(workloads[name], options.beside.resolve(), plan)))]
         else:
             texts = [aligned(real_work.cells(real_work.measure([workloads[name]], plan)))]
         print("", *texts, sep="\n\n", flush=True)

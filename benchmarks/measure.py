@@ -90,10 +90,14 @@ class Side:
         return sum(proc.cpu_s(server.pid) for server in self.servers)
 
 
-def take_turns(sides: Sequence[Side], plan: Plan) -> list[Sample]:
-    """Run the sides in turn, and return the median of each."""
+def rounds_of(sides: Sequence[Side], plan: Plan) -> list[list[Sample]]:
+    """Run the sides in turn, and return the samples of each round."""
     counts = [side.operations(plan) for side in sides]
-    rounds = [
+    return [
         [side.sample(count) for side, count in zip(sides, counts, strict=True)] for _ in range(plan.rounds)
     ]
-    return [median(samples) for samples in zip(*rounds, strict=True)]
+
+
+def take_turns(sides: Sequence[Side], plan: Plan) -> list[Sample]:
+    """Run the sides in turn, and return the median of each."""
+    return [median(samples) for samples in zip(*rounds_of(sides, plan), strict=True)]

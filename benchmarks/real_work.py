@@ -58,7 +58,7 @@ def _compare(
     plan: Plan,
 ) -> Iterator[Worked]:
     with contextlib.ExitStack() as stack:
-        sites = [stack.enter_context(_prepared(workload, processes)) for processes in both]
+        sites = [stack.enter_context(prepared(workload, processes)) for processes in both]
         for in_flight, target in targets.items():
             sides = [
                 Side(processes, Pipelines(workload, site, in_flight))
@@ -76,7 +76,7 @@ def _compare(
 
 
 @contextlib.contextmanager
-def _prepared(workload: Workload, processes: Sequence[Server]) -> Iterator[Site]:
+def prepared(workload: Workload, processes: Sequence[Server]) -> Iterator[Site]:
     """Give servers their settings, their data, and the client that stands by."""
     for process in processes:
         with Client(process.port) as client:

@@ -142,10 +142,17 @@ def _is_linked(server: Server) -> bool:
 
 
 @contextlib.contextmanager
-def cluster(shape: Shape, sections: Sections | None = None) -> Iterator[LocalCluster]:
-    """Our nodes at rest, in a cluster of this shape, with further sections of its configuration."""
+def cluster(
+    shape: Shape, sections: Sections | None = None, checkout: Path | None = None
+) -> Iterator[LocalCluster]:
+    """Our nodes at rest, in a cluster of this shape, with further sections of its configuration.
+
+    With a `checkout`, they run its code."""
     levels = {"consistency": {"read": shape.level.name, "write": shape.level.name}}
-    with LocalCluster({"dc1": [shape.nodes] * shape.racks}, {**levels, **(sections or {})}) as nodes:
+    nodes = LocalCluster({"dc1": [shape.nodes] * shape.racks}, {**levels, **(sections or {})})
+    for node in nodes if checkout else ():
+        node.variables = {**node.variables, "PYTHONPATH": str(checkout), "PYTHONSAFEPATH": "1"}
+    with nodes:
         nodes.wait_stable()
         yield nodes
 
