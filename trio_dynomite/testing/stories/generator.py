@@ -7,6 +7,7 @@ Those that are impossible, or beyond the documented limits, are left out.
 from __future__ import annotations
 
 import random
+from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from typing import Any
@@ -134,8 +135,10 @@ class _Author:
     def _work(self) -> Steps:
         stage, rng = self.stage, self.rng
         yield f"try-write {self._one(stage.serving)}"
-        if "limits.max_memory" in stage.story.settings:
-            yield f"flood {self._one(stage.serving)}"
+        if policy := stage.story.settings.get("limits.max_memory_policy"):
+            name, sizes = self._one(stage.serving), set(Counter(map(rack_of, stage.members)).values())
+            if policy == "allkeys-lru" or len(sizes) == 1:  # otherwise, `docs/limits.md` allows OOM
+                yield f"flood {name}"
         if rng.random() < 0.5:
             yield f"delete-beside {self._one(stage.serving)}"
         yield from self._gap()
