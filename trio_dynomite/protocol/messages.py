@@ -155,6 +155,11 @@ class Report(Message):
     """See `frames.Ability` and `frames.Condition`."""
     steady_ms: int | None = None
 
+    @property
+    def moment(self) -> tuple[int, int]:
+        """Orders the reports of one run. Within a turn, only the view number can tell."""
+        return self.steady_ms or 0, self.view_number
+
 
 Accepts = tuple[tuple[int, int], ...]
 """The replica sets for which the sender accepts the receiver as primary: the number of each, and the view

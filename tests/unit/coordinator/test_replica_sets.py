@@ -159,7 +159,7 @@ def report_view(cluster: Cluster, view_number: int, accepts: Accepts) -> None:
     for peer in coordinator.roster.peers.values():
         peer.view_number, peer.ring_digest = 5, coordinator.own.ring.digest
         report = Report(NodeState.NORMAL, EPOCH_MS, view_number, peer.ring_digest, has_all_data=True)
-        coordinator.cluster.heartbeats.hear(peer, report, accepts)
+        coordinator.cluster.heartbeats.hear(peer, peer.run, report, accepts)
 
 
 @pytest.mark.parametrize(("since", "is_ready"), [(4, True), (5, True), (7, False), (None, False)])
@@ -179,6 +179,19 @@ def test_agreement_that_has_outlasted_one_view_ends_with_a_later_one_for_good(cl
     report_view(cluster, 6, ((replica_set.number, 5),))  # late, on the other connection
 
     assert not replica_set.is_ready
+
+
+@pytest.mark.parametrize(("run", "state"), [(1, NodeState.NORMAL), (2, NodeState.WRITES_ONLY)])
+def test_report_with_an_earlier_time_counts_only_after_a_restart(cluster: Cluster, run, state) -> None:
+    peer, hear = cluster.coordinator.roster.peers[SECOND], cluster.coordinator.cluster.heartbeats.hear
+    hear(peer, 1, Report(NodeState.NORMAL, EPOCH_MS, 5, peer.ring_digest, has_all_data=True, steady_ms=9))
+    hear(
+        peer,
+        run,
+        Report(NodeState.WRITES_ONLY, EPOCH_MS, 4, peer.ring_digest, has_all_data=True, steady_ms=8),
+    )
+
+    assert peer.state is state
 
 
 def test_new_primary_waits_for_a_sync_only_on_the_replica_sets_that_it_takes_over(cluster: Cluster) -> None:

@@ -68,18 +68,22 @@ class Heartbeats:
             report.flags |= _LACKS_WRITES
         return report
 
-    def hear(self, peer: Peer, report: Report, accepts: Accepts = (), *, asked_s: float = -inf) -> None:
+    def hear(
+        self, peer: Peer, run: int, report: Report, accepts: Accepts = (), *, asked_s: float = -inf
+    ) -> None:
         """Process a peer's report: its state, clock, view number, ring, and whether it is synced.
 
-        `asked_s` is when this node asked for the report, if it did."""
-        state, ring_digest, has_all_data = report.state, report.ring_digest, report.has_all_data
+        `asked_s` is when this node asked for the report, if it did. A peer's state never goes back to an
+        older one: each change of a primary would end agreements, and reject writes that are under way."""
+        newest = peer.newest_report(run, report)
+        state, ring_digest, has_all_data = newest.state, newest.ring_digest, newest.has_all_data
         if not report.flags & _NO_NEED:
             self.roster.neighbours.wake(peer)
         self.timekeeper.hear(peer, report, asked_s)
         counted, rank = peer.counts_for_quorums, peer.rank
-        peer.flags = report.flags
+        peer.flags = newest.flags
         peer.lacks_since_s = (
-            min(peer.lacks_since_s, self.roster.turn.mono_s) if report.flags & _LACKS_WRITES else inf
+            min(peer.lacks_since_s, self.roster.turn.mono_s) if newest.flags & _LACKS_WRITES else inf
         )
         if counted is not peer.counts_for_quorums:
             peer.unsync()  # it has learned writes that this node may lack, too

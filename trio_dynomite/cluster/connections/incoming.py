@@ -177,7 +177,7 @@ class Incoming:
         callers.lag.heard(peer, report)
         welcome = Welcome(roster.node.name, identity=identity, **asdict(callers.heartbeats.report(peer)))
         self.pipe.write(welcome.encoded())
-        callers.heartbeats.hear(peer, report)
+        callers.heartbeats.hear(peer, claim.run, report)
         roster.on_called(peer)
         callers.delivery.expect([peer])
 
@@ -220,7 +220,7 @@ class Incoming:
     def _on_ping(self, acceptor: Acceptor, ping: Ping) -> None:
         callers, peer = self.callers, acceptor.peer
         self._alive_s = acceptor.pinged_s = peer.pinged_s = callers.rhythm.pinged_s = self.roster.turn.mono_s
-        callers.heartbeats.hear(peer, ping, ping.accepts)
+        callers.heartbeats.hear(peer, acceptor.run, ping, ping.accepts)
         if ping.stamp_ms:
             callers.timekeeper.follow_stamps(ping.stamp_ms)
         if ping.identity is not None:

@@ -109,7 +109,7 @@ class Outgoing:
             case Pong():
                 self._on_pong(message)
             case Report():
-                self.dialer.heartbeats.hear(self.peer, message)
+                self.dialer.heartbeats.hear(self.peer, self.peer.run, message)
             case Welcome():
                 self._on_welcome(message)
             case Gap():
@@ -132,7 +132,7 @@ class Outgoing:
         peer.clock = link.clock  # it may be another process
         asked_s, _ = self._asked_s.popleft()
         dialer.leases.renew(peer, asked_s)
-        dialer.heartbeats.hear(peer, report, asked_s=asked_s)
+        dialer.heartbeats.hear(peer, claim.run, report, asked_s=asked_s)
         dialer.on_opened(peer)
         dialer.handshake.met(peer, claim)
 
@@ -143,7 +143,7 @@ class Outgoing:
         if pong.view_number != peer.view_number:  # it is equal after a long script: nobody has taken over
             dialer.lag.heard(peer, pong)
         dialer.leases.renew(peer, asked_s)
-        dialer.heartbeats.hear(peer, pong, pong.accepts, asked_s=asked_s)
+        dialer.heartbeats.hear(peer, peer.run, pong, pong.accepts, asked_s=asked_s)
 
     def _on_end(self, end: Refuse | Goodbye) -> None:
         if isinstance(end, Refuse):

@@ -15,6 +15,7 @@ from trio_dynomite.cluster.liveness.neighbours import Contact
 from trio_dynomite.cluster.liveness.settings import RosterSettings
 from trio_dynomite.model import Node, NodeState
 from trio_dynomite.protocol.frames import HANDICAPS, Ability, Condition
+from trio_dynomite.protocol.messages import Report
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -106,6 +107,8 @@ class Peer(Contact):
     """It has all data of its part of the ring."""
     flags: int = 0
     """The bits of its last report (`Ability`, `Condition`); 0 before the first."""
+    reported: tuple[int, Report] | None = None
+    """Its newest report, with the run that has sent it."""
     clock: Offset = field(factory=Offset)
     """Its monotonic clock, as in its last link that has opened."""
     unanswered: list[Asked] = field(factory=list)
@@ -124,6 +127,12 @@ class Peer(Contact):
     """Why it has refused this node's last connection, or cannot work with this node."""
     called_from: str = ""
     """The address from which it last connected."""
+
+    def newest_report(self, run: int, report: Report) -> Report:
+        """Return a report that has just come, or a later one that has overtaken it on another connection."""
+        if self.reported is None or self.reported[0] != run or self.reported[1].moment <= report.moment:
+            self.reported = run, report
+        return self.reported[1]
 
     def fail_unanswered(self, now_s: float, *, is_gone: bool = False) -> None:
         """Answer LOST to requests that can no longer be executed.
