@@ -1,5 +1,7 @@
 """One cut link stops nothing: it runs through a third node until it works again."""
 
+import pytest
+
 from trio_dynomite.testing.sim_cluster import SimCluster
 
 
@@ -23,6 +25,21 @@ def test_messages_and_blocked_commands_cross_a_cut_link():
 
     assert popped == [[key, "job"]]
     assert ["message", "news", "hello"] in subscriber.pushed
+
+
+@pytest.mark.parametrize("way", ["a1 b1", "b1 a1"])
+def test_messages_and_events_that_are_under_way_at_a_cut_arrive_once(way):
+    cluster = SimCluster.started()
+    key, subscriber = cluster.key_of("a1"), cluster.connect("b1")
+    cluster.ask("a1", "CONFIG SET notify-keyspace-events EA")
+    subscriber.send("HELLO 3", "SUBSCRIBE news __keyevent@0__:set")
+    cluster.wait(1)
+    cluster.cut(*way.split(), is_one_way=True)
+
+    cluster.connect("a1").send("PUBLISH news hello", f"SET {key} v")
+    cluster.wait(3)
+
+    assert [one[2] for one in subscriber.pushed[2:]] == ["hello", key]
 
 
 def test_status_names_the_link_until_it_is_direct_again():

@@ -272,6 +272,25 @@ class PublishToShard(Publish):
     name = b"spublish"
 
 
+class Numbered(NodeCall):
+    """Another call, which its sender may repeat (`links/resending.py`). The answer is that call's."""
+
+    name = b"numbered"
+    number: int
+    call_name: bytes
+    values: list[Any]
+
+    @classmethod
+    def of(cls, number: int, call: NodeCall) -> Numbered:
+        """Give a call its number."""
+        return cls(number, *call.entry(0).args)
+
+    def call(self) -> NodeCall | None:
+        """As `read_call`."""
+        form = _NODE_CALLS.get(self.call_name)
+        return None if form is None else form.read(self.values)
+
+
 class AskPubSub(NodeCall):
     """PUBSUB: asks for a node's part of the reply."""
 

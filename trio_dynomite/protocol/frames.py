@@ -67,7 +67,7 @@ class Ability(enum.IntEnum):
     KEY_LOCKS = 1 << 21  # locks, and requests on keys of several primaries; all nodes of a cluster or none
     SMALL_KEYS = 1 << 25  # its strings take the memory that they take in the native core
     TICKETS = 1 << 31  # the node records the replies to groups with a ticket (`coordinator/once/`)
-    TUNNELS = 1 << 32  # the node passes on and accepts tunnels (`connections/tunnels.py`)
+    TUNNELS = 1 << 32  # the node knows tunnels (`connections/tunnels.py`) and `Numbered` calls
 
 
 class Condition(enum.IntEnum):

@@ -14,6 +14,7 @@ from attrs import define, field
 
 from trio_dynomite.cluster.identity import Identity
 from trio_dynomite.cluster.links.broadcast import Entries, Topic
+from trio_dynomite.cluster.links.resending import Resending
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.links.broadcast import Common
@@ -44,8 +45,10 @@ class Audience:
     """The peers that have told that they have subscribers."""
     _deaf: dict[str, int] = field(factory=dict)
     """Those that have none, with the run that has told so: the next has yet to tell."""
+    _resending: Resending = field(init=False)
 
     def __attrs_post_init__(self) -> None:
+        self._resending = Resending(self.roster)
         self.common.topics[AUDIENCE] = Topic(self._entries, self._merge)
 
     def _entries(self) -> Entries:
@@ -81,6 +84,7 @@ class Audience:
 
     def tick(self, *, has_subscribers: bool) -> None:
         """Tell the others when this node has had no subscriber for a while."""
+        self._resending.catch_up()
         now_s = self.roster.turn.mono_s
         if has_subscribers or self._waiting is not None:
             self._subscribed_s = now_s
@@ -110,4 +114,4 @@ class Audience:
                 roster.broadcasts.send(peer, call)
         for peer in peers:
             peer.use()
-        roster.broadcasts.send_each(peers, call, answer)
+        self._resending.send(peers, call, answer)

@@ -6,7 +6,7 @@ travel in RUN frames, so they keep their order with each other. If the connectio
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
@@ -28,6 +28,25 @@ C = TypeVar("C", bound=NodeCall)
 
 def _ignore(answer: Any) -> None:
     """Ignore the answer."""
+
+
+def gather(asks: Sequence[Callable[[Reply], None]], answer: Callable[[list[Any]], None]) -> None:
+    """Make several calls. When all have ended, call `answer` with the answers that have come."""
+    answers: list[Any] = []
+    waiting = len(asks)
+
+    def answered(value: Any) -> None:
+        nonlocal waiting
+        waiting -= 1
+        if value is not LOST and value is not None:
+            answers.append(value)
+        if not waiting:
+            answer(answers)
+
+    for ask in asks:
+        ask(answered)
+    if not asks:
+        answer(answers)
 
 
 @define(eq=False)
@@ -96,22 +115,7 @@ class Broadcasts:
         self, among: Iterable[Peer], call: NodeCall, answer: Callable[[list[Any]], None] = _ignore
     ) -> None:
         """Like `send_all`, for some of the peers."""
-        peers = [peer for peer in among if peer.is_up]
-        answers: list[Any] = []
-        waiting = len(peers)
-
-        def answered(value: Any) -> None:
-            nonlocal waiting
-            waiting -= 1
-            if value is not LOST and value is not None:
-                answers.append(value)
-            if not waiting:
-                answer(answers)
-
-        for peer in peers:
-            self.send(peer, call, answered)
-        if not peers:
-            answer(answers)
+        gather([partial(self.send, peer, call) for peer in among if peer.is_up], answer)
 
     def hear(self, acceptor: Acceptor, call: NodeCall, answer: Reply) -> None:
         """Pass a peer's call to its listener. Without one, the answer is None."""

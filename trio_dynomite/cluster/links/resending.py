@@ -1,0 +1,85 @@
+"""Messages outlast a link that breaks while both nodes stay healthy, since subscribers could not notice that.
+
+1. A node numbers its messages. It keeps those that a peer has not answered, and sends them before later ones.
+2. The peer drops a number that it has had from this run of the sender.
+3. Nothing is kept for a peer whose process has ended, or for longer than a request may take.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection
+from functools import partial
+from typing import Any
+
+from attrs import define, field
+
+from trio_dynomite.cluster.links.acceptor import Acceptor
+from trio_dynomite.cluster.links.broadcast import Reply, gather
+from trio_dynomite.cluster.links.link import LOST
+from trio_dynomite.cluster.liveness.peer import Peer
+from trio_dynomite.cluster.roster import Roster
+from trio_dynomite.protocol.calls import NodeCall, Numbered
+from trio_dynomite.protocol.frames import Ability
+
+_KNOWS_NUMBERS = int(Ability.TUNNELS)
+
+
+@define(eq=False, repr=False)
+class Resending:
+    """The messages that one node sends and receives."""
+
+    roster: Roster
+    _sent: int = 0
+    _missed: dict[Peer, list[Numbered]] = field(factory=dict)
+    _heard: dict[str, tuple[int, int]] = field(factory=dict)
+    """For each peer, the run and number of its last message."""
+
+    def __attrs_post_init__(self) -> None:
+        self.roster.broadcasts.listen_late(Numbered, self._hear)
+
+    def send(self, peers: Collection[Peer], call: NodeCall, answer: Callable[[list[Any]], None]) -> None:
+        """As `Broadcasts.send_each`. The answers are those to the first attempts."""
+        if not peers:
+            answer([])
+            return
+        self.catch_up()
+        self._sent += 1
+        numbered = Numbered.of(self._sent, call)
+        gather(
+            [partial(self._send, one, numbered if one.flags & _KNOWS_NUMBERS else call) for one in peers],
+            answer,
+        )
+
+    def catch_up(self) -> None:
+        """Send what peers have missed, or give it up."""
+        for peer in list(self._missed):
+            if peer.is_up and peer.flags & _KNOWS_NUMBERS:
+                for call in sorted(self._missed.pop(peer), key=lambda call: call.number):
+                    self._send(peer, call, lambda value: None)
+            elif not self._may_return(peer):
+                del self._missed[peer]
+
+    def _may_return(self, peer: Peer) -> bool:
+        roster = self.roster
+        return (
+            not peer.was_refused and roster.turn.now_ms - peer.changed_ms < 1000 * roster.settings.request_s
+        )
+
+    def _send(self, peer: Peer, call: NodeCall, answer: Reply) -> None:
+        def answered(value: Any) -> None:
+            if value is LOST and isinstance(call, Numbered):
+                self._missed.setdefault(peer, []).append(call)
+            answer(value)
+
+        if peer.is_up:
+            self.roster.broadcasts.send(peer, call, answered)
+        else:
+            answered(LOST)
+
+    def _hear(self, acceptor: Acceptor, numbered: Numbered, answer: Reply) -> None:
+        run, last = self._heard.get(acceptor.peer.name, (0, 0))
+        if (run == acceptor.run and numbered.number <= last) or (call := numbered.call()) is None:
+            answer(None)
+        else:
+            self._heard[acceptor.peer.name] = acceptor.run, numbered.number
+            self.roster.broadcasts.hear(acceptor, call, answer)
