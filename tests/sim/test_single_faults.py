@@ -33,3 +33,8 @@ def test_late_answers_do_not_hide_a_cut_in_one_direction():
 @pytest.mark.parametrize("seed", range(FIRST, FIRST + SEEDS))
 def test_a_random_fault_causes_no_error(seed):
     assert check_single_fault(seed) < 2 * DOWN_AFTER_S
+
+
+@pytest.mark.parametrize("seed", range(FIRST, FIRST + SEEDS))
+def test_a_random_fault_causes_no_error_on_busy_machines(seed):
+    assert check_single_fault(seed, is_busy=True) < 3 * DOWN_AFTER_S

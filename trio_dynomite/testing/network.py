@@ -11,6 +11,7 @@ import heapq
 import random
 from collections import deque
 from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 from attrs import define, field
@@ -147,11 +148,11 @@ class SimPipe:
         data = self._under_way.popleft()
         if far.is_closed or (self.is_dead and data is not None):
             if far.is_reset and not is_cut and not self.is_closed:
-                self.turn(lambda: self.lose(Lost("connection reset")))
+                self.turn(partial(self.lose, Lost("connection reset")))
         elif data is None:
-            far.turn(lambda: far.lose(Lost("closed by the other side")))
+            far.turn(partial(far.lose, Lost("closed by the other side")))
         else:
-            far.turn(lambda: far.take(data))
+            far.turn(partial(far.take, data))
 
     def _drop_held(self) -> None:
         """Drop as many pieces as a cut has stopped: the newest, so that the others have no gap."""
@@ -204,6 +205,17 @@ class SimPipe:
         """The number of bytes of this turn, and of those held by a cut."""
         held = [self._under_way[-at] or b"" for at in range(1, self._held + 1)]
         return sum(map(len, self._out + held))
+
+
+def by_connection(events: list[Callable[[], None]], rng: random.Random) -> list[Callable[[], None]]:
+    """Order the events that have waited for a node as it reads its sockets: each whole, in any order."""
+    ranks: dict[object, float] = {None: 0.0}
+
+    def rank(event: Callable[[], None]) -> float:
+        pipe = getattr(event.func, "__self__", None) if isinstance(event, partial) else None
+        return ranks.setdefault(pipe if isinstance(pipe, SimPipe) else None, rng.random())
+
+    return sorted(events, key=rank)
 
 
 @define(eq=False)

@@ -244,6 +244,10 @@ class SimCluster:
         for machine in self._running(nodes):
             machine.node.pause()
 
+    def keep_busy(self, node: str, seconds: float) -> None:
+        """Let a process wait for a moment. It then reads its connections in any order, as a real one does."""
+        self._node(node).keep_busy(seconds, shuffles=True)
+
     def resume(self, nodes: str = "", *, unnoticed_s: float = 0.0) -> None:
         """Let these processes go on, or all. A virtual machine's clocks may have missed `unnoticed_s`."""
         for node in self._nodes(nodes):

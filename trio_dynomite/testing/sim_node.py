@@ -35,7 +35,7 @@ from trio_dynomite.testing.alarm import SimAlarm
 from trio_dynomite.testing.connection import Connection
 from trio_dynomite.testing.disk import SimDirectory, SimDisk
 from trio_dynomite.testing.invariants import Invariants
-from trio_dynomite.testing.network import Nobody
+from trio_dynomite.testing.network import Nobody, by_connection
 from trio_dynomite.testing.server import SimServer
 from trio_dynomite.topology.changes import MapError
 from trio_dynomite.topology.partitioner import Partitioner
@@ -330,11 +330,13 @@ class SimNode:
         self.is_paused = False
         self._catch_up()
 
-    def keep_busy(self, seconds: float) -> None:
+    def keep_busy(self, seconds: float, *, shuffles: bool = False) -> None:
         """Let events wait for a moment, as a long turn does."""
 
         def go_on() -> None:
             self._busy -= 1
+            if shuffles:
+                self._waiting = by_connection(self._waiting, self.simulation.timeline.rng)
             self._catch_up()
 
         self._busy += 1

@@ -7,15 +7,15 @@ runs twice or runs out of order changes one of them.
 from __future__ import annotations
 
 import random
-from collections.abc import Callable, Mapping, Sequence
-from itertools import count
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from itertools import count, product
 from types import MappingProxyType
 from typing import Any
 
 from attrs import define, field
 
 from trio_dynomite.testing.machine import Storage
-from trio_dynomite.testing.sim_client import Command
+from trio_dynomite.testing.sim_client import Command, SimClient
 from trio_dynomite.testing.sim_cluster import QUORUM, SimCluster
 
 FAULTS = ("kill", "power", "pause", "isolate", "cut", "cut-one-way", "reset", "drain", "join")
@@ -100,6 +100,49 @@ class _Load:
         self.cluster.wait_until(lambda: len(self._resting) + len(self.wrong) == self._workers)
 
 
+@define(eq=False, repr=False)
+class _Channel:
+    """Each of some nodes publishes numbered messages, and has a subscriber that must get all in order."""
+
+    cluster: SimCluster
+    nodes: list[str]
+    _clients: list[tuple[SimClient, SimClient]] = field(factory=list)
+    _count: int = 0
+    _is_over: bool = False
+
+    def begin(self) -> None:
+        for name in self.nodes:
+            subscriber = self.cluster.connect(name)
+            subscriber.send("HELLO 3", "SUBSCRIBE news")
+            self._clients.append((self.cluster.connect(name), subscriber))
+        self.cluster.wait_until(lambda: all([subscriber.pushed for _, subscriber in self._clients]))
+        self._publish()
+
+    def _publish(self) -> None:
+        if not self._is_over:
+            for name, (publisher, _) in zip(self.nodes, self._clients, strict=True):
+                publisher.send(f"PUBLISH news {name}:{self._count}")
+            self._count += 1
+            self.cluster.after(0.1, self._publish)
+
+    def finish(self) -> Iterator[str]:
+        """Say what is wrong."""
+        self._is_over = True
+        self.cluster.wait(0.5)
+        for (name, (_, subscriber)), source in product(
+            zip(self.nodes, self._clients, strict=True), self.nodes
+        ):
+            got = [one[2] for one in subscriber.pushed[1:] if one[2].startswith(source)]
+            if got != [f"{source}:{at}" for at in range(self._count)]:
+                yield f"of {self._count} messages, {name} got {got}"
+
+
+def _stutter(cluster: SimCluster, rng: random.Random) -> None:
+    """Let nodes wait for the processor again and again, as on a busy machine."""
+    cluster.keep_busy(rng.choice(cluster.running), rng.uniform(0, 0.06))
+    cluster.after(rng.uniform(0, 0.15 / len(cluster.nodes)), lambda: _stutter(cluster, rng))
+
+
 def _strike(cluster: SimCluster, fault: str, victim: str, other: str) -> None:
     match fault:
         case "kill" | "power":
@@ -122,7 +165,13 @@ def _strike(cluster: SimCluster, fault: str, victim: str, other: str) -> None:
 
 
 def check_single_fault(
-    seed: int, fault: str = "", nodes: str = "", storage: Storage | None = None, level: str = QUORUM
+    seed: int,
+    fault: str = "",
+    nodes: str = "",
+    storage: Storage | None = None,
+    level: str = QUORUM,
+    *,
+    is_busy: bool = False,
 ) -> float:
     """Fail if the fault or its end shows in a reply. Return the longest stall. The seed draws the rest."""
     rng = random.Random(f"single fault {seed}")
@@ -136,8 +185,13 @@ def check_single_fault(
     )
     load, (victim, other) = _Load(cluster, rng), rng.sample(cluster.nodes, 2)
     is_spared = fault in ("cut", "cut-one-way", "reset", "join")
+    healthy = [name for name in cluster.nodes if is_spared or name != victim]
     for kind in [*_WORK] * 2:
-        load.add(rng.choice([name for name in cluster.nodes if is_spared or name != victim]), level, kind)
+        load.add(rng.choice(healthy), level, kind)
+    channel = _Channel(cluster, [victim, other] if is_spared else healthy[:2])
+    channel.begin()
+    if is_busy:
+        _stutter(cluster, random.Random(seed))
     load.run(0.5)
     load.run(0.04, hurries=True)
     cluster.log.append(f"{cluster.now_s:9.4f} FAULT {fault} {victim} {other}")
@@ -149,9 +203,11 @@ def check_single_fault(
     cluster.start()
     load.run(1.5)
     load.finish()
+    missed = list(channel.finish())
     cluster.wait_settled()
     load.run(0.1)  # shows a first attempt that has come back
     load.finish()
+    load.wrong += missed
     if load.wrong:
         failure = AssertionError(f"seed {seed}: {fault} {victim} of {nodes} with {storage}: {load.wrong[0]}")
         failure.add_note("\n".join([*load.wrong[1:], *cluster.log[-80:]]))
