@@ -5,8 +5,8 @@ import pytest
 from trio_dynomite.testing.sim_cluster import SimCluster
 
 
-def with_cut_link(nodes="a1 b1 c1"):
-    cluster = SimCluster.started(nodes)
+def with_cut_link(nodes="a1 b1 c1", seeds=None):
+    cluster = SimCluster.started(nodes, seeds=seeds)
     cluster.wait(1)
     cluster.cut("a1", "b1")
     cluster.wait(2)
@@ -42,8 +42,9 @@ def test_messages_and_events_that_are_under_way_at_a_cut_arrive_once(way):
     assert [one[2] for one in subscriber.pushed[2:]] == ["hello", key]
 
 
-def test_status_names_the_link_until_it_is_direct_again():
-    cluster = with_cut_link()
+@pytest.mark.parametrize("seeds", [None, "a1 b1"])
+def test_status_names_the_link_until_it_is_direct_again(seeds):
+    cluster = with_cut_link(seeds=seeds)
     cluster.wait_until(lambda: cluster.problems("c1"), every_s=1)
     assert set(cluster.problems("c1")) == {"link_down"}
 

@@ -467,9 +467,7 @@ class SimNode:
             self._sleeping.add(peer)
         elif peer.link is not None and not peer.link.via:
             self._connect_later(peer, _RETRY_S)
-        elif peer.node.host in simulation.hosts and self.coordinator.cluster.members.admission.is_displaced(
-            peer
-        ):
+        elif self.coordinator.cluster.members.admission.is_displaced(peer):
             self._failed(peer, run_number, refused=True)
         elif simulation.network.is_apart(self.name, callee):
             simulation.timeline.after(

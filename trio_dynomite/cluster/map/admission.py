@@ -147,7 +147,8 @@ class Admission:
 
     def is_displaced(self, peer: Peer) -> bool:
         """Whether another node has the peer's last known address now."""
-        present = [self.roster.node, *[other.node for other in self.roster.awake if other.is_open]]
+        others = [other.node for other in self.roster.awake if other.is_open and other is not peer]
+        present = [self.roster.node, *others]
         return self.table.has_seeds and address_of(peer.node) in map(address_of, present)
 
     # Forgetting

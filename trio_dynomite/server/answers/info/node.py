@@ -322,5 +322,6 @@ def dynomite_fields(server: Server) -> Fields:
             f",hints_delivered_s_ago={hints.delivered_s_ago}"
         )
         behind = f"{missed},drift_ms={peer.drift_ms},agreed_s_ago={agreed}"
-        fields[f"peer_{name}"] = f"{health},{place},{behind}"
+        via = f",via={peer.link.via}" if peer.link and peer.link.via else ""
+        fields[f"peer_{name}"] = f"{health},{place},{behind}{via}"
     return fields
