@@ -117,3 +117,24 @@ def test_a_new_owner_waits_for_the_last_writes_of_a_slow_previous_one():
     cluster.wait(2)
 
     assert {type(reply) for reply in replies} == {int}, [one for one in replies if isinstance(one, str)]
+
+
+@pytest.mark.parametrize(("command", "reply"), [("INCR", 1), ("EXISTS", 0)])
+def test_a_request_that_reaches_its_node_just_after_a_cut_is_not_refused_for_lack_of_replicas(command, reply):
+    cluster, key, _ = six_nodes()
+    cluster.forbid_tunnels()
+    cluster.ask("a2", f"GET {key}")
+    cluster.cut("b1 c1 a2", "a1", is_one_way=True)
+    cluster.cut("a1", "b1 c1")
+    cluster.wait(0.5)
+    replies = cluster.connect("a2").send(f"{command} {key}")
+    cluster.wait(0.05)
+    cluster.pause("a2")  # so that it keeps its link
+    cluster.wait(1)
+
+    cluster.heal()
+    cluster.wait(0.01)
+    cluster.resume()
+    cluster.wait_until(lambda: replies)
+
+    assert replies == [reply]

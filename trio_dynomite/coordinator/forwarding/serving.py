@@ -26,7 +26,7 @@ from trio_dynomite.coordinator.requests.request import NOBODY, Request
 from trio_dynomite.coordinator.requests.ticket import Ticket
 from trio_dynomite.coordinator.routing.levels import UNREACHABLE
 from trio_dynomite.model import Level
-from trio_dynomite.protocol.replies import error
+from trio_dynomite.protocol.replies import error, is_failure
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.links.acceptor import Acceptor
@@ -203,7 +203,16 @@ class Serving:
         reply = self.router.submit(spec, args, request)
         answer.made(before)
         if reply is not None:
-            answer.done(reply)
+            is_outdated = (
+                reply.startswith(b"-NOREPLICAS ")
+                and is_failure(reply)
+                and self._is_returning(answer.acceptor.peer)
+            )
+            answer.done(None if is_outdated else reply)
+
+    def _is_returning(self, caller: Peer) -> bool:
+        """Whether a cut has just ended. This node does not know yet who is up, but the caller may."""
+        return not caller.is_up or self.roster.own.data.is_lagging
 
     def run_together(self, answer: Served, options: tuple[Level, Level, int], requests: Any) -> bool:
         """Run a group from another node, all on one replica set. False: it cannot run here; nothing was done.

@@ -180,8 +180,9 @@ def check_single_fault(
     storages: list[Storage] = ["memory", "memory", "disk", "redis"]
     storage = storage or rng.choice(storages)
     settings = {"consistency.read": level, "consistency.write": level}
+    seeds = "a1 b1 c1" if seed % 2 and fault != "join" else None
     cluster = SimCluster.started(
-        nodes, storage=storage, settings=settings, seed=seed, has_core=rng.random() < 0.7
+        nodes, seeds=seeds, storage=storage, settings=settings, seed=seed, has_core=rng.random() < 0.7
     )
     load, (victim, other) = _Load(cluster, rng), rng.sample(cluster.nodes, 2)
     is_spared = fault in ("cut", "cut-one-way", "reset", "join")
