@@ -365,3 +365,10 @@ def test_a_new_node_copies_first_even_if_it_accepts_a_loss():
 
     assert is_copying(cluster, "a2")
     assert owners(cluster) == "a1"
+
+
+def test_a_smaller_rack_of_a_new_datacenter_says_that_it_waits_for_more_nodes():
+    steps = "add x1 joins=True; start x1; wait 5; expect-waiting x1 fewer nodes; end"
+    (problem,) = check(steps, nodes="a1 a2", seeds="a1 a2").stage.cluster.status("a1")["problems"]
+
+    assert "fewer nodes than the other racks" in str(problem)

@@ -23,6 +23,11 @@ _HAS_COPIED = "has copied its slots, and waits for other nodes: see `status`"
 _NO_CLUSTER = "if no node has kept its data, delete `joins` or `replaces` from the file of one"
 
 
+def _why_rack_waits(coordinator: Coordinator) -> str:
+    cluster_map, place = coordinator.cluster.members.cluster_map, coordinator.node.place
+    return why_incomplete(place) if cluster_map is not None and place in cluster_map.incomplete else ""
+
+
 def _why_no_tokens(coordinator: Coordinator) -> str:
     from_file, learning = coordinator.moves.from_file, coordinator.moves.learning
     if from_file.is_deleted:
@@ -30,9 +35,8 @@ def _why_no_tokens(coordinator: Coordinator) -> str:
         return f"it was deleted from [[nodes]], and {'can be stopped' if has_left else 'hands its keys over'}"
     if names := ", ".join(from_file.with_other_list):
         return f"other nodes must restart with this node in [[nodes]] ({names})"
-    cluster_map, node = coordinator.cluster.members.cluster_map, coordinator.node
-    if cluster_map is not None and node.place in cluster_map.incomplete:
-        return why_incomplete(node.place)
+    if reason := _why_rack_waits(coordinator):
+        return reason
     doing = learning.obstacle or (
         _HAS_COPIED if learning.slots and learning.has_copied else "copies the slots of its tokens"
     )
@@ -46,8 +50,10 @@ def why_not_ready(coordinator: Coordinator) -> str:
         return coordinator.cluster.initial_sync.waits_for or _why_no_tokens(coordinator)
     if state is NodeState.NORMAL and coordinator.moves.awaits_rack:
         return "its rack has no copy of the keys yet"
+    if state is NodeState.NORMAL and not coordinator.table.replica_sets[0].order:
+        return _why_rack_waits(coordinator) or "its datacenter has no copy of the keys yet"
     if state is NodeState.NORMAL:
-        return "" if coordinator.table.replica_sets[0].order else "its datacenter has no copy of the keys yet"
+        return ""
     if state is NodeState.INIT:
         return "starting: the node is opening its storage"
     if state is NodeState.JOINING and coordinator.cluster.recognition.is_refused:

@@ -187,7 +187,7 @@ def unknown(command: Command, why: str = "the connection ended before the answer
     """The error for a write that may or may not have been executed."""
     return OutcomeUnknown(
         f"{command.title} was sent and may have been carried out: {why}. "
-        "It was not sent again; read before you repeat it"
+        "It was not sent again; repeat it only if it may run twice"
     )
 
 

@@ -23,7 +23,7 @@ WARNINGS = {
     "collection.held": "start these nodes, or remove them with CLUSTER FORGET; see status for deleted ones",
     "members.alone": "start the other nodes, or correct cluster.seeds; until then, tombstones stay",
     "tokens.pending": "the node goes on by itself afterwards; until then, it owns no slots",
-    "plan.refused": "the node asks again by itself; until then, it owns no slots",
+    "plan.refused": "the node asks again by itself; until then, no slots move",
     "data.missing": (
         "start the nodes with this data, change the settings back, or start this node without the data:"
         " --set storage.accept_loss=true"

@@ -16,6 +16,7 @@ from trio_dynomite.coordinator.limits.full_memory import FULL_RATIO
 from trio_dynomite.membership.seeds import joined
 from trio_dynomite.model import NodeState
 from trio_dynomite.storage.usage import NO_EVICTION
+from trio_dynomite.topology.steps import why_incomplete
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.roster import Roster
@@ -241,6 +242,9 @@ def _of_moves(coordinator: Coordinator) -> Iterator[Trouble]:
         leaving = sum([one.is_leaving for one in cluster_map.shares])
         slots = len(set[int]().union(*[one.slots for one in cluster_map.moves()]))
         copying = f"slots to move: {slots:,}" if slots else "the last steps are under way"
+        if cluster_map.incomplete:
+            waiting = why_incomplete(min(cluster_map.incomplete))
+            copying = f"{copying}; {waiting}" if slots else waiting
         yield Trouble("slots_moving", reason=f"{copying}; nodes that leave: {leaving}")
     elif others := ", ".join(moves.from_file.with_other_list):
         yield Trouble("slots_moving", reason=f"the move waits for {others} to read the same [[nodes]]")
