@@ -47,6 +47,8 @@ class Adoption:
     read_your_writes: ReadYourWrites
     on_adopted: Callable[[set[int]], None]
     """Called with the slots that this node had before."""
+    send_bundles: Callable[[], None] = lambda: None
+    """Sends what the native core has collected in this turn. Its replies need the present replica sets."""
 
     def adopt(self, nodes: list[Node]) -> None:
         """Use these nodes as the members of the cluster; this node is one of them.
@@ -112,6 +114,7 @@ class Adoption:
         Effects that were written before go to the previous replicas. If the ring is another one, all
         agreements between replicas are void, and whatever waits is routed again."""
         roster = self.roster
+        self.send_bundles()
         self.sender.send_all()
         held = roster.replica.own_slots()
         is_same = table.ring.digest == self.table.ring.digest

@@ -29,7 +29,7 @@ from trio_dynomite.coordinator.locks.parts import Locks
 from trio_dynomite.coordinator.long_replies import LongReplies
 from trio_dynomite.coordinator.long_restores import LongRestores
 from trio_dynomite.coordinator.multi_key import atomic, scatter
-from trio_dynomite.coordinator.replication.quorum import Quorums
+from trio_dynomite.coordinator.replication.quorum import Quorums, why_unreachable
 from trio_dynomite.coordinator.replication.written_keys import WrittenKeys
 from trio_dynomite.coordinator.requests import primary_reads
 from trio_dynomite.coordinator.requests.backend import Backend
@@ -164,7 +164,7 @@ class Dispatcher:
     def _write_rarely(
         self, replica_set: ReplicaSet, spec: CommandSpec, args: list[bytes], caller: Caller, need: int
     ) -> bytes | None:
-        reason = replica_set.write_shortfall[caller.write_level]
+        reason = why_unreachable(replica_set, caller.write_level)
         if need != VERIFIED or reason is not None:
             if replica_set.may_recover and not self.keyspace.may_block:
                 return self.forwarder.until_agreed(replica_set, spec, args, caller)

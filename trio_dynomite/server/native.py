@@ -396,7 +396,7 @@ def native_server(server: Server) -> NativeServer | None:
     )
     native = NativeServer(core, server, Bundles(core, coordinator.forwarder, coordinator.quorums))
     core.when_here, core.when_writable, core.is_wary = native.when_here, store.when_writable, store.is_wary
-    coordinator.serving.bundles = native.for_groups
+    coordinator.serving.bundles, coordinator.adoption.send_bundles = native.for_groups, native.bundles.send
     coordinator.own.flags |= int(Ability.ANY_GROUPS)
     return native
 

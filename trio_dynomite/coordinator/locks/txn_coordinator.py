@@ -33,9 +33,9 @@ from trio_dynomite.coordinator.locks.copies import KEYS_MAX, SAMPLE, Copies, Dra
 from trio_dynomite.coordinator.locks.ledger import Ledger
 from trio_dynomite.coordinator.locks.messages import WINDOW, level_on, may_write
 from trio_dynomite.coordinator.locks.search import Search, StandIns
-from trio_dynomite.coordinator.requests.comparison import compare
 from trio_dynomite.coordinator.requests.internal_commands import BEHIND, inner_of, note_passed
 from trio_dynomite.coordinator.requests.request import Request, over_limit
+from trio_dynomite.coordinator.requests.safe_levels import compare
 from trio_dynomite.coordinator.requests.ticket import UNDONE
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.calls import Recall

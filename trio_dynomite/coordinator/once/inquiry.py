@@ -14,9 +14,9 @@ from trio_dynomite.coordinator.forwarding.parts import spec_of
 from trio_dynomite.coordinator.once.outcome import Evidence, outcome_of
 from trio_dynomite.coordinator.once.revocation import Revocation
 from trio_dynomite.coordinator.once.witness import Witness
-from trio_dynomite.coordinator.requests.comparison import compare
 from trio_dynomite.coordinator.requests.internal_commands import SPAN, inner_of
 from trio_dynomite.coordinator.requests.router import Router
+from trio_dynomite.coordinator.requests.safe_levels import compare
 from trio_dynomite.coordinator.requests.ticket import UNDONE
 from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 from trio_dynomite.model import Level

@@ -18,7 +18,7 @@ from trio_dynomite.commands.module_specs import knows_its_keys
 from trio_dynomite.commands.refusals import wrong_arity
 from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.coordinator.remote.module_writes import ModuleWrite
-from trio_dynomite.coordinator.replication.quorum import nobody_to_compare_with
+from trio_dynomite.coordinator.replication.quorum import why_unreachable
 from trio_dynomite.coordinator.requests.internal_commands import PROBE, only_reads
 from trio_dynomite.coordinator.requests.request import ReplyTo, Request
 from trio_dynomite.coordinator.routing.levels import VERIFIED
@@ -95,9 +95,7 @@ def _write(
     if coordinator.eviction.is_limited and (full := coordinator.disk.refusal(spec, args)) is not None:
         return full
     store = _store_of(coordinator)
-    need, reason = replica_set.acks[caller.write_level], replica_set.write_shortfall[caller.write_level]
-    if need == VERIFIED and reason is None and replica_set.read_shortfall[caller.write_level] is not None:
-        reason = nobody_to_compare_with(caller.write_level)
+    need, reason = replica_set.acks[caller.write_level], why_unreachable(replica_set, caller.write_level)
     if need < 0 and (need != VERIFIED or reason is not None):
         if replica_set.may_recover:
             return coordinator.forwarder.until_agreed(replica_set, spec, args, caller)

@@ -25,7 +25,10 @@ from trio_dynomite.coordinator.requests.internal_commands import (
     TRY_READING,
 )
 from trio_dynomite.coordinator.requests.request import ReplyTo, Request, over_limit
+from trio_dynomite.coordinator.requests.router import Router
+from trio_dynomite.coordinator.requests.safe_levels import compare
 from trio_dynomite.coordinator.requests.ticket import UNDONE
+from trio_dynomite.coordinator.routing.levels import VERIFIED
 from trio_dynomite.coordinator.routing.term import Term
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.calls import CheckToken
@@ -245,12 +248,20 @@ def nobody_to_compare_with(level: Level) -> str:
     return f"{level.name} needs replicas that serve reads to compare with"
 
 
+def why_unreachable(replica_set: ReplicaSet, level: Level) -> str | None:
+    """Return why a write cannot reach its level now, or None."""
+    if replica_set.acks[level] == VERIFIED and replica_set.read_shortfall[level] is not None:
+        return replica_set.write_shortfall[level] or nobody_to_compare_with(level)
+    return replica_set.write_shortfall[level]
+
+
 @define(eq=False)
 class WriteReply(Comparison):
     """The reply of a write that ran here. It is valid while this node stays primary."""
 
     term: int = field(kw_only=True)
     """The replica set's `term` when the write ran."""
+    router: Router = field(kw_only=True)
 
     def answer(self) -> bytes:
         """Return the reply of the write."""
@@ -263,6 +274,17 @@ class WriteReply(Comparison):
     @property
     def _is_still_primary(self) -> bool:
         return self.replica_set.is_ready and self.replica_set.succession.term == self.term
+
+    def _answer_in_new_ring(self, reply: bytes, failure: bytes = b"") -> None:
+        """Answer a write that a majority has accepted, when the present replicas are compared."""
+
+        def compared(reason: str | None) -> None:
+            self.waiter.done(reply if reason is None else self.failure(reason))
+
+        if failure or not self.keys:
+            self.waiter.done(failure or reply)
+        else:
+            compare(self.router, self.keys, self.level, compared)
 
     def _if_still_primary(self, reply: bytes) -> bytes:
         if self._is_still_primary:
@@ -302,9 +324,7 @@ class Confirmation(WriteReply):
         if self.is_over:
             return
         replica_set, verdicts = self.replica_set, Batch(outstanding=len(self._tokens))
-        is_possible = (
-            self.keys and self.level is Level.DC_QUORUM and len(self._tokens) >= replica_set.others_needed
-        )
+        is_possible = self.keys and len(self._tokens) >= replica_set.others_needed
         if not is_possible or replica_set.succession.term != self.term:
             self._fail(reason)
             return
@@ -316,12 +336,20 @@ class Confirmation(WriteReply):
             if has_failed:
                 self._fail(reason)
             else:
-                self._one_less(self._conclude)
+                self._one_less(self._accepted)
 
         verdicts.waiting.append((replica_set.others_needed, ReplyTo(note), b""))
         for link, token in self._tokens:  # ahead of the sync that ends these tokens
             link.ask_ahead(CheckToken(token, self.keys), verdicts.count)
         self.comparing.uncommitted.hold_keys(self.keys, partial(note, False), partial(note, True))
+
+    def _accepted(self) -> None:
+        if self.level is Level.DC_QUORUM:
+            self._conclude()
+        else:
+            reply = self.reply
+            self._end()
+            self._answer_in_new_ring(reply)
 
     def _finish(self, reply: bytes) -> None:
         """Answer. If a replica differed, check that no other node was primary meanwhile."""
@@ -344,6 +372,21 @@ class VerifiedWrite(WriteReply):
     def failure(self, reason: str) -> bytes:
         """Return an error: the write was executed on this node at least."""
         return error(f"UNKNOWN {reason}; the write may be kept")
+
+    def try_again(self, reason: str) -> None:
+        """Let the previous replicas acknowledge the write, and compare the present ones."""
+        batch, reply = self.batch, self.reply
+        assert batch is not None
+        if batch.acks + batch.outstanding < self.need or self.comparing.replica.store.health.has_unstored:
+            self._fail(reason)
+            return
+        self._end()
+        self.batch = None
+        if batch.acks >= self.need:
+            self.comparing.turn.soon(partial(self._answer_in_new_ring, reply))
+        else:
+            batch.waiting.append((self.need, ReplyTo(partial(self._answer_in_new_ring, reply)), b""))
+            self.comparing.deadlines.watch(batch, self.comparing.turn.mono_s)
 
     def _finish(self, reply: bytes) -> None:
         """Answer, if no other node was primary meanwhile: equal records could be those of the other one.
@@ -491,6 +534,7 @@ class Quorums:
             caller.write_level,
             keys,
             term=replica_set.succession.term,
+            router=self.forwarder.router,
             batch=batch,
             need=need,
         )
@@ -528,7 +572,12 @@ class Quorums:
         keys = self._keys_on(replica_set, spec, args)
         keys = keys + self.found_beside(replica_set, keys)
         confirmation = Confirmation(
-            self.comparing, replica_set, caller.write_level, keys, term=replica_set.succession.term
+            self.comparing,
+            replica_set,
+            caller.write_level,
+            keys,
+            term=replica_set.succession.term,
+            router=self.forwarder.router,
         )
         confirmation.reply, confirmation.has_ticket = reply, caller.ticket is not None
         waiter = _waiter(caller, announcer)
@@ -573,7 +622,12 @@ class Quorums:
         def compare() -> None:
             if is_valid() and (compared := replica_set.compared(level)):
                 confirmation = Confirmation(
-                    self.comparing, replica_set, level, [], term=replica_set.succession.term
+                    self.comparing,
+                    replica_set,
+                    level,
+                    [],
+                    term=replica_set.succession.term,
+                    router=self.forwarder.router,
                 )
                 confirmation.begin(ReplyTo(lambda failure: then(not failure and is_valid())), compared)
             else:
