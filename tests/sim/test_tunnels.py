@@ -42,6 +42,23 @@ def test_messages_and_events_that_are_under_way_at_a_cut_arrive_once(way):
     assert [one[2] for one in subscriber.pushed[2:]] == ["hello", key]
 
 
+def test_messages_do_not_wait_for_a_node_that_stays_away():
+    cluster = SimCluster.started()
+    subscriber = cluster.connect("b1")
+    subscriber.send("HELLO 3", "SUBSCRIBE news")
+    cluster.wait(1)
+    cluster.cut("a1", "b1 c1")
+
+    assert cluster.ask("a1", "PUBLISH news old") == 0
+    cluster.wait(2)
+    cluster.heal()
+    cluster.wait(2)
+
+    assert cluster.ask("a1", "PUBLISH news new") == 1
+    cluster.wait(0.1)
+    assert [one[2] for one in subscriber.pushed[1:]] == ["new"]
+
+
 @pytest.mark.parametrize("seeds", [None, "a1 b1"])
 def test_status_names_the_link_until_it_is_direct_again(seeds):
     cluster = with_cut_link(seeds=seeds)

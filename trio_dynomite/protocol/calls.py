@@ -273,7 +273,7 @@ class PublishToShard(Publish):
 
 
 class Numbered(NodeCall):
-    """Another call, which its sender may repeat (`links/resending.py`). The answer is that call's."""
+    """Another call, which its sender may repeat (`connections/resending.py`). The answer is that call's."""
 
     name = b"numbered"
     number: int

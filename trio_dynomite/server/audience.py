@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
+from trio_dynomite.cluster.connections.resending import Resending
 from trio_dynomite.cluster.identity import Identity
 from trio_dynomite.cluster.links.broadcast import Entries, Topic
-from trio_dynomite.cluster.links.resending import Resending
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.links.broadcast import Common

@@ -2,7 +2,7 @@
 
 1. A node numbers its messages. It keeps those that a peer has not answered, and sends them before later ones.
 2. The peer drops a number that it has had from this run of the sender.
-3. Nothing is kept for a peer whose process has ended, or for longer than a request may take.
+3. It gives them up when the peer's process has ended, or when the oldest has waited for too long.
 """
 
 from __future__ import annotations
@@ -22,6 +22,8 @@ from trio_dynomite.protocol.calls import NodeCall, Numbered
 from trio_dynomite.protocol.frames import Ability
 
 _KNOWS_NUMBERS = int(Ability.TUNNELS)
+_KEPT = 2
+"""Times `down_after_s`: enough to notice a cut, and to open a tunnel."""
 
 
 @define(eq=False, repr=False)
@@ -30,7 +32,8 @@ class Resending:
 
     roster: Roster
     _sent: int = 0
-    _missed: dict[Peer, list[Numbered]] = field(factory=dict)
+    _missed: dict[Peer, list[tuple[float, Numbered]]] = field(factory=dict)
+    """Each with the time of its first attempt."""
     _heard: dict[str, tuple[int, int]] = field(factory=dict)
     """For each peer, the run and number of its last message."""
 
@@ -44,31 +47,29 @@ class Resending:
             return
         self.catch_up()
         self._sent += 1
-        numbered = Numbered.of(self._sent, call)
+        numbered, now_s = Numbered.of(self._sent, call), self.roster.turn.mono_s
         gather(
-            [partial(self._send, one, numbered if one.flags & _KNOWS_NUMBERS else call) for one in peers],
+            [
+                partial(self._send, one, now_s, numbered if one.flags & _KNOWS_NUMBERS else call)
+                for one in peers
+            ],
             answer,
         )
 
     def catch_up(self) -> None:
         """Send what peers have missed, or give it up."""
-        for peer in list(self._missed):
-            if peer.is_up and peer.flags & _KNOWS_NUMBERS:
-                for call in sorted(self._missed.pop(peer), key=lambda call: call.number):
-                    self._send(peer, call, lambda value: None)
-            elif not self._may_return(peer):
-                del self._missed[peer]
-
-    def _may_return(self, peer: Peer) -> bool:
         roster = self.roster
-        return (
-            not peer.was_refused and roster.turn.now_ms - peer.changed_ms < 1000 * roster.settings.request_s
-        )
+        for peer, missed in list(self._missed.items()):
+            if peer.was_refused or roster.turn.mono_s - missed[0][0] > _KEPT * roster.settings.down_after_s:
+                del self._missed[peer]
+            elif peer.is_up:
+                for sent_s, call in sorted(self._missed.pop(peer), key=lambda one: one[1].number):
+                    self._send(peer, sent_s, call, lambda value: None)
 
-    def _send(self, peer: Peer, call: NodeCall, answer: Reply) -> None:
+    def _send(self, peer: Peer, sent_s: float, call: NodeCall, answer: Reply) -> None:
         def answered(value: Any) -> None:
             if value is LOST and isinstance(call, Numbered):
-                self._missed.setdefault(peer, []).append(call)
+                self._missed.setdefault(peer, []).append((sent_s, call))
             answer(value)
 
         if peer.is_up:
