@@ -154,3 +154,24 @@ def test_keys_and_fields_expire_although_transactions_keep_them_locked() -> None
     locked = cluster.total("keys_borrowed")
     poll(cluster, 0.2)
     assert cluster.total("keys_borrowed") == locked
+
+
+@pytest.mark.parametrize("storage", ["disk", "redis"])
+@pytest.mark.parametrize("fault", ["stop", "kill", "pause", "isolate"])
+def test_a_node_that_returns_announces_only_later_expiries(fault, storage):
+    cluster = SimCluster.started(storage=storage)
+    early, late, of_hash = [cluster.key_of("a1", prefix) for prefix in "elh"]
+    subscriber = cluster.connect("b1")
+    subscriber.send("HELLO 3", "CONFIG SET notify-keyspace-events Exh", "PSUBSCRIBE *expired")
+    cluster.ask("b1", f"SET {early} v PX 2000", f"SET {late} v PX 7000")
+    cluster.ask("b1", f"HSET {of_hash} f v g v", f"HPEXPIRE {of_hash} 2500 FIELDS 1 f")
+    cluster.wait(0.2)
+
+    getattr(cluster, fault)("a1")
+    cluster.wait(2.8)
+    cluster.heal()
+    cluster.resume()
+    cluster.start()
+    cluster.wait(6)
+
+    assert sorted([one[3] for one in subscriber.pushed[1:]]) == sorted([early, of_hash, late])

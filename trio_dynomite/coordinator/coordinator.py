@@ -177,7 +177,7 @@ class Coordinator:
         """Do the periodic work. Called a few times a second, inside a turn."""
         self.router.backend.tick()  # a request that it lets go must not time out first
         self.deadlines.tick(self.turn.mono_s)
-        if self.store.expires_actively and self.roster.has_served:
+        if self.store.expires_actively and self.roster.has_served and not self.cluster.lag.may_be_replaced:
             self.expiry.tick()
         self.disk.tick()
         self.eviction.tick()

@@ -1,8 +1,10 @@
-"""What the expiry of a key means in a cluster: only its primary announces it, or writes because of it."""
+"""What the expiry of a key means in a cluster: only its primary announces it, or writes because of it.
+
+An expiry belongs to the node that was primary at its time. So a node that returns finds many, and announces
+none of them.
+"""
 
 from __future__ import annotations
-
-from typing import TYPE_CHECKING
 
 from attrs import define
 
@@ -14,9 +16,6 @@ from trio_dynomite.data.stamp import NODE_MASK, milliseconds
 from trio_dynomite.model import Node
 from trio_dynomite.storage.expiry import DEL_FOR_ALL
 from trio_dynomite.storage.keyspace import StoreKeyspace
-
-if TYPE_CHECKING:
-    pass
 
 
 @define(eq=False, repr=False)
@@ -30,11 +29,14 @@ class Expirations:
     expiry: Expiry
     written_keys: WrittenKeys
 
-    def expired(self, event: str, key: bytes) -> None:
+    def expired(self, event: str, key: bytes, at_ms: int) -> None:
         """Count an expired key or field. Its primary publishes the event in its datacenter."""
         self.expiry.expired += event == "expired"
         self.written_keys.note_expiry()
-        if self.keyspace.wants_events and self.table.of_key(key).is_primary:
+        if not self.keyspace.wants_events:
+            return
+        replica_set = self.table.of_key(key)
+        if replica_set.is_primary and at_ms > replica_set.succession.handed_over_ms:
             if event == DEL_FOR_ALL:
                 self.keyspace.event("del", key)
             else:

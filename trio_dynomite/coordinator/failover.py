@@ -131,8 +131,14 @@ class Failover:
             self.synced()
             self.roster.report_state()
         for replica_set, former in zip(self.table.replica_sets, previous_primaries, strict=False):
-            if replica_set.is_primary and replica_set.has_quorum_frames and former in self.roster.peers:
-                self.syncs.let_settle(self.roster.peers[former], replica_set.spans)
+            if replica_set.is_primary and former in self.roster.peers:
+                self._take_over(replica_set, self.roster.peers[former])
+
+    def _take_over(self, replica_set: ReplicaSet, former: Peer) -> None:
+        if former.is_serving:
+            replica_set.succession.handed_over_ms = self.roster.keyspace.now_ms
+        if replica_set.has_quorum_frames:
+            self.syncs.let_settle(former, replica_set.spans)
 
     def _ends_agreements(self, primaries: list[str]) -> bool:
         """Whether a node may rely on a primary that this node no longer accepts, or wait for a new one.

@@ -84,7 +84,7 @@ def _expire(store: Store, key: bytes, now_ms: int, fields_max: int | None) -> tu
     if 0 < record[EXPIRES] <= now_ms:
         store.set(slot, key, shell(record))  # an empty one, too: others may have had it full
         if not (is_empty or was_reported):
-            store.on_expired("expired", key)
+            store.on_expired("expired", key, record[EXPIRES])
         return 0, 0
     if record[EXPIRES]:
         store.expiry_index.plan(key, record[EXPIRES])
@@ -102,12 +102,13 @@ def strip(store: Store, slot: int, key: bytes, record: Record, fields: list[byte
     if fields:
         body = record[COUNTS]
         deletion = _deletion(store, body, fields) if len(fields) == body.live else None
+        at_ms = body.get(fields[-1])[EXPIRES]
         body.strip(fields)
         record = refresh_value(record)
         store.set(slot, key, record)
-        store.on_expired("hexpired", key)
+        store.on_expired("hexpired", key, at_ms)
         if deletion is not None:
-            store.on_expired(deletion, key)
+            store.on_expired(deletion, key, at_ms)
     return record
 
 

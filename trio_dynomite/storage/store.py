@@ -132,7 +132,7 @@ class Store(Listing):
     """The keys that are needed there."""
     newest: int = 0
     """The newest timestamp in the store when it was opened."""
-    on_expired: Callable[[str, bytes], None] = lambda event, key: None
+    on_expired: Callable[[str, bytes, int], None] = lambda event, key, at_ms: None
     """Called with `expired` (a key), `hexpired` (a field), or `del` or `expiry.DEL_FOR_ALL` (its last field
     expired), and the key."""
     written_ms: Callable[[int], int | None] = milliseconds

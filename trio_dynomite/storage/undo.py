@@ -48,8 +48,8 @@ class Undo:
         if on_event is not None:
             keyspace.on_event = lambda name, key: self.hold(partial(on_event, name, key))
             # Expired fields stay removed. An expired key is restored, and expires again.
-            store.on_expired = lambda name, key: self._held.append(
-                (partial(on_expired, name, key), name != "expired" or key not in self._replaced)
+            store.on_expired = lambda name, key, at_ms: self._held.append(
+                (partial(on_expired, name, key, at_ms), name != "expired" or key not in self._replaced)
             )
         if on_new is not None:
             store.on_new = lambda key: self.hold(partial(on_new, key))

@@ -210,7 +210,7 @@ def test_replica_requests_the_record_for_a_ttl_on_an_unknown_field_and_converges
 
 def test_active_expiry_publishes_expired_hexpired_and_del_events(ks: StoreKeyspace) -> None:
     told: list[tuple[str, bytes]] = []
-    ks.store.on_expired = lambda event, key: told.append((event, key))
+    ks.store.on_expired = lambda event, key, at_ms: told.append((event, key))
     ks.put(b"s", b"v", NOW + 10)
     ks.hash_at(b"h").put([(b"a", b"1")], NOW + 10)
     ks.hash_at(b"h").put([(b"b", b"1")], NOW + 500)

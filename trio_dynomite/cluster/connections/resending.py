@@ -2,7 +2,8 @@
 
 1. A node numbers its messages. It keeps those that a peer has not answered, and sends them before later ones.
 2. The peer drops a number that it has had from this run of the sender.
-3. It gives them up when the peer's process has ended, or when the oldest has waited for too long.
+3. It gives them up when the peer's process has ended, or when the oldest has waited for too long. So does
+   a node that was cut off itself, because other primaries have announced the same expiries.
 """
 
 from __future__ import annotations
@@ -60,7 +61,8 @@ class Resending:
         """Send what peers have missed, or give it up."""
         roster = self.roster
         for peer, missed in list(self._missed.items()):
-            if peer.was_refused or roster.turn.mono_s - missed[0][0] > _KEPT * roster.settings.down_after_s:
+            is_old = roster.turn.mono_s - missed[0][0] > _KEPT * roster.settings.down_after_s
+            if is_old or peer.was_refused or roster.own.data.is_lagging:
                 del self._missed[peer]
             elif peer.is_up:
                 for sent_s, call in sorted(self._missed.pop(peer), key=lambda one: one[1].number):

@@ -39,6 +39,14 @@ class Lag:
         if lapse_s > self.roster.settings.down_after_s / 2:
             self._woke_s = self.roster.turn.mono_s
 
+    @property
+    def may_be_replaced(self) -> bool:
+        """Whether this node has just gone on after a pause, and has yet to hear from a replica."""
+        if self.roster.turn.mono_s - self._woke_s > self.roster.settings.down_after_s:
+            return False
+        replicas = self._replicas()
+        return bool(replicas) and all(map(self._is_silent, replicas))
+
     def heard(self, peer: Peer, report: Report) -> None:
         """Begin to lag if this peer has served while this node was away. Called before a lease is renewed."""
         own = self.roster.own

@@ -23,6 +23,8 @@ class Succession:
     """Grows when this node becomes ready. While it is equal, no other node was primary."""
     ready_clock: int = 0
     """The node's clock when it last became ready."""
+    handed_over_ms: int = -1
+    """When this node last took over from a primary that was still serving."""
     _previous_since: int = 0
     """Like `since`, for the primary before."""
     _has_acted: bool = False

@@ -330,7 +330,7 @@ class ListedStore(BatchedStore):
             if self.may_forget:
                 self._evicted.add(key)
         else:
-            self.on_expired("expired", key)
+            self.on_expired("expired", key, head.expires_ms)
 
     def _note_loss(self) -> None:
         self.may_forget = self.has_peers

@@ -20,7 +20,7 @@ class Dating(RemoteNode):
         super().__init__(wire)
         self.calendar, self.events = self.store.expiry_index, []
         self.calendar.keys_max = IN_MEMORY
-        self.store.on_expired = lambda event, key: self.events.append((event, key))
+        self.store.on_expired = lambda event, key, at_ms: self.events.append((event, key))
 
     def fill(self) -> None:
         """Let a key expire in each second. Those in memory are the last."""

@@ -110,7 +110,7 @@ def test_change_of_a_key_that_redis_has_evicted_rewrites_the_whole_key(
 def test_a_key_that_the_server_removed_is_not_counted(wire: SyncConnection, kind: str, cause: str) -> None:
     node, slot, events = RemoteNode(wire), SLOT_OF(b"k"), []
     store = store_of(node)
-    store.on_expired = lambda event, key: events.append((event, key))
+    store.on_expired = lambda event, key, at_ms: events.append((event, key))
     node.run(*MAKE[kind])
     if cause != "evicted":
         node.run(b"EXPIRE", b"k", FAR)
