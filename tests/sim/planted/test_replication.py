@@ -187,7 +187,6 @@ def collect_without_the_replicas(patch: pytest.MonkeyPatch) -> None:
         (lead_without_agreement, "storm", 12),
         (deliver_no_hints, "storm", 0),
         (remove_without_a_tombstone, "storm", 38),
-        (patch_any_parent, "parted", 0),
         (forget_an_elements_digest, "storm", 0),
         (tell_a_transaction_in_two_frames, "storm", 12),
         (acknowledge_what_a_successor_overruled, "succession", 27),
@@ -200,18 +199,27 @@ def test_a_planted_bug_is_found(plant: Plant, kind: str, known: int, monkeypatch
     find(plant.__name__, kind, known)
 
 
-@pytest.mark.parametrize(("is_planted", "expected"), [(False, "100"), (True, "101")])
-def test_a_tally_on_any_base_is_found(is_planted, expected, monkeypatch):
-    """Few storms let an increment arrive behind the value that replaces it."""
-    if is_planted:
-        tally_on_any_base(monkeypatch)
-    cluster = SimCluster.started("a1 x1", has_core=False)
-    cluster.ask("a1", "HSET h n 5")
-    cluster.wait(0.5)
-    cluster.delay("a1", "x1", 0.2)
+@pytest.mark.parametrize(
+    ("plant", "commands", "right"),
+    [
+        (tally_on_any_base, ["HSET h n 5", "HSET h n 100", "HINCRBY h n 1", "HGET h n"], "100"),
+        (patch_any_parent, ["RPUSH l a", "RPUSH l b", "RPUSH l c", "LRANGE l 0 -1"], ["a", "c"]),
+    ],
+)
+def test_a_wrong_merge_of_concurrent_writes_is_found(plant, commands, right, monkeypatch):
+    """Few storms let an effect arrive just after its base was replaced."""
 
-    cluster.ask("a1", "HINCRBY h n 1")
-    cluster.ask("x1", "HSET h n 100")
-    cluster.wait(0.3)
+    def read_after_both():
+        cluster, (first, here, there, read) = SimCluster.started("a1 x1", has_core=False), commands
+        cluster.ask("a1", first)
+        cluster.wait(0.5)
+        cluster.delay("a1", "x1", 0.2)
+        cluster.ask("x1", here)
+        cluster.wait(0.05)
+        cluster.ask("a1", there)
+        cluster.wait(1)
+        return cluster.ask("x1", read)
 
-    assert cluster.ask("x1", "HGET h n") == expected
+    assert read_after_both() == right
+    plant(monkeypatch)
+    assert read_after_both() != right
