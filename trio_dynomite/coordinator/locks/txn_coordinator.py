@@ -35,7 +35,7 @@ from trio_dynomite.coordinator.locks.messages import WINDOW, level_on, may_write
 from trio_dynomite.coordinator.locks.search import Search, StandIns
 from trio_dynomite.coordinator.requests.internal_commands import BEHIND, inner_of, note_passed
 from trio_dynomite.coordinator.requests.request import Request, over_limit
-from trio_dynomite.coordinator.requests.safe_levels import compare
+from trio_dynomite.coordinator.requests.safe_levels import compare_keys
 from trio_dynomite.coordinator.requests.ticket import UNDONE
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.calls import Recall
@@ -604,4 +604,6 @@ class TxnCoordinator:
                 reply if reason is None else error(f"UNKNOWN {reason}; this datacenter has the write")
             )
 
-        compare(self.router, keys, level, compared, partial(self.post.note_progress, self.router.turn.mono_s))
+        compare_keys(
+            self.router, keys, level, compared, partial(self.post.note_progress, self.router.turn.mono_s)
+        )

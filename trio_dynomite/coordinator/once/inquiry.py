@@ -16,7 +16,7 @@ from trio_dynomite.coordinator.once.revocation import Revocation
 from trio_dynomite.coordinator.once.witness import Witness
 from trio_dynomite.coordinator.requests.internal_commands import SPAN, inner_of
 from trio_dynomite.coordinator.requests.router import Router
-from trio_dynomite.coordinator.requests.safe_levels import compare
+from trio_dynomite.coordinator.requests.safe_levels import compare_keys
 from trio_dynomite.coordinator.requests.ticket import UNDONE
 from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 from trio_dynomite.model import Level
@@ -152,6 +152,6 @@ class Inquiry:
                 group.end(Unknown(reason))
 
         if keys:
-            compare(self.node.router, keys, level, compared)
+            compare_keys(self.node.router, keys, level, compared)
         else:
             group.settle(replies)

@@ -26,7 +26,7 @@ from trio_dynomite.coordinator.requests.internal_commands import (
 )
 from trio_dynomite.coordinator.requests.request import ReplyTo, Request, over_limit
 from trio_dynomite.coordinator.requests.router import Router
-from trio_dynomite.coordinator.requests.safe_levels import compare
+from trio_dynomite.coordinator.requests.safe_levels import compare_keys
 from trio_dynomite.coordinator.requests.ticket import UNDONE
 from trio_dynomite.coordinator.routing.levels import VERIFIED
 from trio_dynomite.coordinator.routing.term import Term
@@ -284,7 +284,7 @@ class WriteReply(Comparison):
         if failure or not self.keys:
             self.waiter.done(failure or reply)
         else:
-            compare(self.router, self.keys, self.level, compared)
+            compare_keys(self.router, self.keys, self.level, compared)
 
     def _if_still_primary(self, reply: bytes) -> bytes:
         if self._is_still_primary:

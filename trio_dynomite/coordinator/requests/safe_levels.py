@@ -13,7 +13,7 @@ from trio_dynomite.protocol.replies import is_error
 _KEYS_AT_ONCE = 1000
 
 
-def compare(
+def compare_keys(
     router: Router,
     keys: list[bytes],
     level: Level,
@@ -27,7 +27,7 @@ def compare(
             done(outcome[1:-2].decode().partition(" ")[2])
         elif rest := keys[_KEYS_AT_ONCE:]:
             on_progress()
-            compare(router, rest, level, done, on_progress)
+            compare_keys(router, rest, level, done, on_progress)
         else:
             done(None)
 
