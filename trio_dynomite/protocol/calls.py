@@ -287,8 +287,7 @@ class Numbered(NodeCall):
 
     def call(self) -> NodeCall | None:
         """As `read_call`."""
-        form = _NODE_CALLS.get(self.call_name)
-        return None if form is None else form.read(self.values)
+        return _read_node_call(self.call_name, self.values)
 
 
 class AskPubSub(NodeCall):
@@ -607,6 +606,8 @@ class KeepWrites(NodeCall):
     """The writes to large collections, which are not among the records."""
     until: int = 0
     author: int = 0
+    replies: list[bytes] | None = None
+    """As in `UncommittedTail`."""
 
 
 # Inquiries (`coordinator/once/`). `primary` is the id of the node to which the tickets were sent.
@@ -756,7 +757,9 @@ def read_call(entry: RunEntry) -> Survey | NodeCall | None:
     if entry.hops == _SURVEY_HOPS:
         survey = _SURVEYS.get(entry.args[0])
         return None if survey is None else checked(entry.args[1:], survey)
-    if entry.hops == _NODE_HOPS:
-        call = _NODE_CALLS.get(entry.args[0])
-        return None if call is None else call.read(entry.args[1])
-    return None
+    return _read_node_call(entry.args[0], entry.args[1]) if entry.hops == _NODE_HOPS else None
+
+
+def _read_node_call(name: bytes, values: list[Any]) -> NodeCall | None:
+    form = _NODE_CALLS.get(name)
+    return None if form is None else form.read(values)

@@ -25,7 +25,7 @@ def evidence_after(event):
     if event == "rolled-back":
         log.note_rollback(PRIMARY)
     if event in ("kept-late", "offered"):
-        log.note_offer(PRIMARY, is_its_own=event == "kept-late")
+        log.note_offer(PRIMARY, None, is_its_own=event == "kept-late")
     for _ in range(20 * (event == "crowded")):
         log.add(PRIMARY, ReplyRecords(encode_body([(TICKET + 1, 0, [bytes(1 << 20)])])))
     log.drop_before(11.0 if event == "expired" else 0.0)

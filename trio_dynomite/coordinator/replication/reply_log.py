@@ -64,9 +64,12 @@ class ReplyLog:
         log.frames.append((self.turn.mono_s, frame))
         log.size += len(frame.body) + _BYTES_A_FRAME
 
-    def note_offer(self, primary: int, *, is_its_own: bool) -> None:
+    def note_offer(self, primary: int, replies: list[bytes] | None, *, is_its_own: bool) -> None:
         """Note that this node has accepted writes in doubt, from their primary or from another replica."""
-        if is_its_own:
+        if replies is not None:
+            for body in replies:
+                self.add(primary, ReplyRecords(body))
+        elif is_its_own:
             self._of(primary).since_s = self.turn.mono_s
         else:
             self._of(primary).offered_s = self.turn.mono_s

@@ -391,6 +391,7 @@ class UncommittedTails:
             selected(writes, lambda one: one[2] in large and one[0] != FLUSH),
             tail.until,
             tail.author,
+            tail.replies,
         )
         self._ask(tail, peers, partial(self._send, call), self._offered)
 

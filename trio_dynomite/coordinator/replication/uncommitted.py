@@ -6,7 +6,7 @@ replicas that accept this node as primary, and a replica that follows another pr
 
 Hints, syncs and repairs send single records, which could be half a transaction. So what they have read while
 a batch was uncommitted waits here, too. If the batch does not commit, its writes are in doubt (`tails.py`).
-The keys of uncommitted writes are stored with the data, so the uncommitted tail also survives a crash.
+The keys and reply records of uncommitted writes are stored with the data, so the tail survives a crash.
 
 With one or two racks, no primary can reach a quorum without this node, and there are no quorum frames.
 """
@@ -16,6 +16,7 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
+from itertools import zip_longest
 from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
@@ -70,6 +71,8 @@ class Pending:
     """Sends it to the replicas that are not in `sent`."""
     preface: bytes = b""
     """The frames that precede its own: its `ReplyRecords`, and with four racks or more a `Guard`."""
+    replies: bytes = b""
+    """The body of its `ReplyRecords`."""
     sent: dict[Peer, tuple[Link, int]] = field(factory=dict)
     """The replicas that it was sent to, with the link and token."""
     spared: tuple[bytes, ...] = ()
@@ -144,7 +147,9 @@ class UncommittedWrites(WriteGate):
             began = self.tails.terms.writing(replica_set, newest_clock(batch.effects))
             pending.preface = Guard(began, batch.quorum_writes).encoded()
         if batch.reply_records and batch.quorum_writes:
-            pending.preface += self._record_replies(batch)
+            pending.replies, batch.reply_records = _replies_of(batch), []
+            pending.preface += encode(ReplyRecords.kind, pending.replies)
+            self.tails.replies.add(self.roster.node.id, ReplyRecords(pending.replies))
         self._pending.setdefault(replica_set, deque()).append(pending)
         # With one replica, this node is a majority only for what it has stored.
         if not (replica_set.is_in_doubt or self.roster.store.health.has_unstored):
@@ -156,12 +161,6 @@ class UncommittedWrites(WriteGate):
             if batch.outstanding < replica_set.others_needed:
                 batch.expire()
         return True
-
-    def _record_replies(self, batch: Batch) -> bytes:
-        records, batch.reply_records = batch.reply_records, []
-        frame = ReplyRecords(encode_body([(ticket, at, raw(replies)) for ticket, at, replies in records]))
-        self.tails.replies.add(self.roster.node.id, frame)
-        return encode(frame.kind, frame.body)
 
     def _since(self, replica_set: ReplicaSet) -> int:
         return max(replica_set.succession.ready_clock, self.tails.terms.last_committed(replica_set))
@@ -405,8 +404,8 @@ class UncommittedWrites(WriteGate):
                 self.roster.own.flags &= _NOT_ONLY_QUORUMS
             store.rollback_log.load(more[1] if more[1:] else [])
             self.tails.terms.load(terms)
-            for packed in tails:
-                self.tails.add(UncommittedTail.read(packed))
+            for packed, replies in zip_longest(tails, more[2] if more[2:] else []):
+                self.tails.add(UncommittedTail.read(packed, replies))
         store.metadata.uncommitted = self._packed
 
     def end_turn(self) -> None:
@@ -478,10 +477,16 @@ class UncommittedWrites(WriteGate):
                     replica_set, _in_doubt(queue, unsent), since, max(map(newest_clock, last))
                 )
                 tail.is_one_queue = len(unsent) == 1 or not (unsent or queue[-1].batch.origin)
+                tail.replies = [one.replies for one in queue if one.replies]
+                tail.replies += [_replies_of(one) for one in unsent if one.reply_records]
                 tails.append(tail)
-        packed = [tail.packed() for tail in tails]
+        packed, replies = [tail.packed() for tail in tails], [tail.replies for tail in tails]
         steps = self.roster.store.rollback_log.packed((tail.keys, tail.since) for tail in tails)
-        return encode_body([packed, self.tails.terms.packed(), self._has_written_alone, steps])
+        return encode_body([packed, self.tails.terms.packed(), self._has_written_alone, steps, replies])
+
+
+def _replies_of(batch: Batch) -> bytes:
+    return encode_body([(ticket, at, raw(replies)) for ticket, at, replies in batch.reply_records])
 
 
 def _may_hold(peer: Peer, replica_set: ReplicaSet) -> bool:

@@ -114,7 +114,7 @@ class Verdicts:
             return
         for tail in earlier:  # that peer was a later primary or has copied one, so its records are complete
             tails.overrule(tail, keys, call.records)
-        tails.replies.note_offer(author, is_its_own=author == peer.node.id)
+        tails.replies.note_offer(author, call.replies, is_its_own=author == peer.node.id)
         self.roster.replica.merge_records(call.records)
         if call.effects:
             self.roster.replica.merge_effects(author, call.effects)
