@@ -77,6 +77,40 @@ def test_the_reply_is_unknown_if_the_only_record_is_lost_in_a_restart():
     assert client.ask(f"GET {key}") == "1"
 
 
+@pytest.mark.parametrize("has_core", [True, False])
+def test_a_primary_that_is_back_before_it_was_replaced_has_stored_its_replies(has_core):
+    cluster, key, client = six_nodes(storage="disk", has_core=has_core)
+    cluster.delay("a1", "b1 c1", 0.3, is_one_way=True)
+
+    replies = client.send(f"INCR {key}", f"INCR {key}")
+    cluster.wait(0.15)
+    cluster.kill("a1", power=True)
+    cluster.delay("a1", "b1 c1", 0, is_one_way=True)
+    cluster.start("a1")
+    cluster.wait_until(lambda: len(replies) == 2)
+
+    assert replies == [1, 2]
+    assert cluster.logged("doubt.kept", "a1")
+
+
+@pytest.mark.parametrize("has_core", [True, False])
+def test_only_the_attempt_that_counts_has_events(has_core):
+    cluster, key, client = six_nodes(has_core=has_core)
+    client.ask("CONFIG SET notify-keyspace-events K$n")
+    subscriber = cluster.connect("a2")
+    subscriber.send("HELLO 3", f"SUBSCRIBE __keyspace@0__:{key}")
+    cluster.wait(0.3)
+    cluster.cut("a1", "b1 c1")
+
+    replies = client.send(f"INCR {key}")
+    cluster.wait(0.05)
+    cluster.kill("a1")
+    cluster.wait_until(lambda: replies)
+    cluster.wait(0.1)
+
+    assert [message[2] for message in subscriber.pushed[1:]] == ["new", "incrby"]
+
+
 def test_a_write_at_dc_one_is_not_repeated():
     cluster, key, _ = six_nodes()
     cluster.pause("a1")

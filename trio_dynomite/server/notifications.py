@@ -1,9 +1,9 @@
 """Key-space notifications: publish what happens to keys, to subscribers in the whole cluster.
 
-The node that changes a key creates the event. If its class is enabled, this node's subscribers get it
-immediately, and the peers get all events of a turn together. Each datacenter finds an expiry by itself, and
-so publishes it only to its own nodes. Cluster clients subscribe at every primary, so a `shard_port` has only
-the events of its own keys. Source: https://valkey.io/topics/notifications
+The node that changes a key creates the event, which waits for a majority like its write (`HeldMessages`).
+The peers get all events of a turn together. Each datacenter finds an expiry by itself, and so publishes it
+only to its own nodes. Cluster clients subscribe at every primary, so a `shard_port` has only the events of
+its own keys. Source: https://valkey.io/topics/notifications
 """
 
 from __future__ import annotations
@@ -124,8 +124,11 @@ class Notifications:
         return since
 
     def _happened(self, name: str, key: bytes, *, is_local: bool = False) -> None:
-        if class_of(name) not in self.letters:
-            return
+        if class_of(name) in self.letters:
+            announce = partial(self._announce, name, key, is_local=is_local)
+            self.coordinator.messages.add_event(self.coordinator.table.of_key(key), announce)
+
+    def _announce(self, name: str, key: bytes, *, is_local: bool) -> None:
         if not self._unsent:
             self.coordinator.turn.soon(self._send_events)
         word = name.encode()

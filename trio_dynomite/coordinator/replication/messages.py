@@ -1,4 +1,4 @@
-"""Hold the messages of scripts until the earlier writes of their replica set can be read.
+"""Hold key-space events and the messages of scripts until the writes before them can be read.
 
 A message follows these writes on each connection to a replica. After quorum writes, it also waits until a
 majority has them, and is dropped if their outcome is unknown. The messages of one replica set keep their
@@ -31,16 +31,19 @@ class _Held:
     publish: Callable[[], None]
     is_new: bool = True
     """Whether it is of this turn. Only its end shows whether the batch has a quorum write."""
+    lacks_majority: bool = False
     has_failed: bool = False
 
-    @property
-    def lacks_majority(self) -> bool:
-        """Whether the batch has a quorum write that is not acknowledged."""
-        return bool(self.batch.quorum_writes) and self.batch.acks < self.replica_set.others_needed
+    def await_majority(self) -> None:
+        """Begin to wait, if the batch has a quorum write that is not acknowledged."""
+        batch, needed, self.is_new = self.batch, self.replica_set.others_needed, False
+        if batch.quorum_writes and batch.acks < needed:
+            self.lacks_majority, self.has_failed = True, not batch.outstanding
+            batch.waiting.append((needed, self, b""))
 
     def done(self, reply: bytes) -> None:
         """Note that a majority has the batch, or by an error that none has acknowledged it."""
-        self.has_failed = bool(reply)
+        self.lacks_majority, self.has_failed = False, bool(reply)
 
 
 @define(eq=False)
@@ -107,25 +110,32 @@ class HeldMessages:
         """Call `publish` after the writes that `replica_set` has had so far."""
         if self._gathered is not None:
             self._gathered.append(publish)
-            return
-        if replica_set is None or replica_set.is_alone:
+        elif replica_set is None or replica_set.is_alone:
             publish()
-            return
-        batch = next(
-            (one for one in (replica_set.direct, replica_set.batch) if one.effects), replica_set.sent
-        )
-        batch.is_urgent = True
-        self.waiting.append(_Held(replica_set, batch, publish))
+        else:
+            self._hold(
+                replica_set, replica_set.batch if replica_set.batch.effects else replica_set.sent, publish
+            )
+
+    def add_event(self, replica_set: ReplicaSet, publish: Callable[[], None]) -> None:
+        """Call `publish` after the write that is running, since a failover could run it again."""
+        if replica_set.is_primary and replica_set.has_quorum_frames:
+            self._hold(replica_set, replica_set.batch, publish)
+        else:
+            publish()
+
+    def _hold(self, replica_set: ReplicaSet, batch: Batch, publish: Callable[[], None]) -> None:
+        last = replica_set.direct if replica_set.direct.effects else batch
+        last.is_urgent = True
+        self.waiting.append(_Held(replica_set, last, publish))
 
     def publish(self) -> None:
         """Publish what may leave. The batches of the waiting messages must have been sent."""
         waiting, self.waiting = self.waiting, []
         held_up: set[ReplicaSet] = set()
         for held in waiting:
-            if held.is_new and held.lacks_majority:
-                held.has_failed = not held.batch.outstanding
-                held.batch.waiting.append((held.replica_set.others_needed, held, b""))
-            held.is_new = False
+            if held.is_new:
+                held.await_majority()
             if held.has_failed:
                 continue
             if held.lacks_majority or held.replica_set in held_up:
