@@ -42,12 +42,22 @@ def test_messages_and_events_that_are_under_way_at_a_cut_arrive_once(way):
     assert [one[2] for one in subscriber.pushed[2:]] == ["hello", key]
 
 
+def test_a_script_that_is_loaded_as_a_link_is_cut_reaches_its_other_end():
+    cluster = SimCluster.started()
+    cluster.forbid_tunnels()
+    cluster.cut("a1", "b1")
+
+    sha = cluster.ask("a1", ["SCRIPT", "LOAD", "return 7"])
+
+    assert cluster.ask("b1", f"EVALSHA {sha} 0") == 7
+
+
 def test_messages_do_not_wait_for_a_node_that_stays_away():
     cluster = SimCluster.started()
     subscriber = cluster.connect("b1")
     subscriber.send("HELLO 3", "SUBSCRIBE news")
     cluster.wait(1)
-    cluster.cut("a1", "b1 c1")
+    cluster.cut("b1", "a1 c1")
 
     assert cluster.ask("a1", "PUBLISH news old") == 0
     cluster.wait(2)

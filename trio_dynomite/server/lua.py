@@ -205,9 +205,9 @@ def _packed(entries: Any) -> Entries:
 
 def _merge(server: Server, received: Entries) -> int:
     entries = {name: (unpack(stamp), value) for name, stamp, value in received}
-    # Scripts are not passed on: a client that gets NOSCRIPT sends its script again.
-    if news := {name: entries[name] for name in server.scripts.merge(entries) if is_of_libraries(name)}:
-        server.coordinator.common.pass_on(SCRIPTS, _packed(news), is_data=True)
+    # The scripts of EVAL are not among the news: they may be many, and their clients have the source.
+    if news := {name: entries[name] for name in server.scripts.merge(entries)}:
+        server.coordinator.common.pass_on(SCRIPTS, _packed(news), is_data=any(map(is_of_libraries, news)))
     return max([stamp for stamp, _ in entries.values()], default=0)
 
 
