@@ -15,6 +15,7 @@ from trio_dynomite.storage.contract import SLOTS
 if TYPE_CHECKING:
     from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.coordinator.coordinator import Coordinator
+    from trio_dynomite.server.paced import Paced
     from trio_dynomite.server.server import Server
 
 _POLL_S, _REPAIR_POLL_S = 0.01, 0.1
@@ -78,9 +79,15 @@ async def drain(
 async def _dismiss_clients(server: Server, turn: Callable[..., object]) -> None:
     """Close each connection when it has its replies. That takes one turn: a blocked pop may still run."""
 
+    def is_answered(session: Paced) -> bool:
+        is_busy = server.coordinator.load.in_flight or server.coordinator.blocking.is_taking(session)
+        return not (is_busy or server.has_replies(session))
+
     def close(*, is_late: bool) -> None:
+        for answered in list(filter(is_answered, server.sessions.values())):
+            server.say_goodbye(answered)
         for session in list(server.clients.values()):
-            if is_late or not (server.coordinator.load.in_flight or server.has_replies(session)):
+            if is_late or is_answered(session):
                 session.pipe.close_when_sent()
 
     with trio.move_on_after(_LAST_REPLIES_S):

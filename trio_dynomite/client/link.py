@@ -28,6 +28,8 @@ DEADLINE = "DYNO_CONFIG:CONN_DEADLINE"
 _EARLY, _EARLIEST = 0.01, 0.1
 """The node's deadline is earlier than a write's by this share of the timeout. The first applies when it is
 sent. Later writes use it until the second is reached, so that most writes need no request for it."""
+_GOODBYES = [b"goodbye"], ["goodbye"]
+"""A node's last message when it stops: the requests without a reply have not run."""
 _DRIFT = 0.001
 """Two clocks move apart by at most this many seconds in a second."""
 
@@ -427,6 +429,9 @@ class Link:
         return self.is_up and self.on_push is not None
 
     def _pushed(self, push: Any) -> None:
+        if push in _GOODBYES:
+            self.unsent = len(self.waiting)
+            raise ConnectionError("the node has stopped")
         if self.on_push is not None:
             self.on_push(push)
         elif self.owner.cache is not None:

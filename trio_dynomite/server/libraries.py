@@ -4,6 +4,9 @@ A `client_port` is a Redis, a seed of a cluster and a Sentinel in one, and every
 master. Most libraries ask only what their mode needs. These are told less, or more, than the others.
 """
 
+GOODBYE = b">1\r\n$7\r\ngoodbye\r\n"
+"""Tells our own client that the connection ends, and that its requests without a reply have not run."""
+
 
 def is_ours(library: bytes) -> bool:
     """Whether it is our own client. It knows all our errors, and finds the majority by itself."""

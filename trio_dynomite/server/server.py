@@ -19,7 +19,7 @@ from trio_dynomite.errors import ProtocolError
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.pipe import Pipe
 from trio_dynomite.protocol.requests import Limits, RequestReader
-from trio_dynomite.server import permission
+from trio_dynomite.server import libraries, permission
 from trio_dynomite.server.answers.answer import is_cluster
 from trio_dynomite.server.answers.info.census import Census
 from trio_dynomite.server.answers.info.node import resident_bytes
@@ -300,6 +300,13 @@ class Server:
     def has_replies(self, session: Paced) -> bool:
         """Whether a connection has replies to send, now or soon."""
         return session.has_replies(is_blocked=self.coordinator.blocking.only_waits(session))
+
+    def say_goodbye(self, session: Session) -> None:
+        """End a connection that has all its replies, so that our own client can send the rest elsewhere."""
+        if session.resp == 3 and libraries.is_ours(session.library) and not session.is_closing:
+            self.coordinator.blocking.gone(session)
+            session.pipe.write(libraries.GOODBYE)
+            session.hang_up()
 
     def withhold(self) -> None:
         """Close the connections that have replies to send, now or later: writes could not be stored."""

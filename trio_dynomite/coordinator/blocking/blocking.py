@@ -635,6 +635,11 @@ class Blocking:
         """Whether a client's command is blocked."""
         return owner in self.blocked
 
+    def is_taking(self, owner: object) -> bool:
+        """Whether an attempt of a client's command is under way."""
+        blocked = self.blocked.get(owner)
+        return blocked is not None and (blocked.executed or blocked.is_busy)
+
     def only_waits(self, owner: object) -> bool:
         """Whether a client's command is blocked, and keeps no entries that a group has delivered to it."""
         blocked = self.blocked.get(owner)
