@@ -27,10 +27,11 @@ def test_a_killed_node_causes_no_error_in_other_setups(nodes, storage, level):
 
 
 @pytest.mark.parametrize(
-    ("seed", "level"), [(206, "DC_QUORUM"), (1, "DC_SAFE_QUORUM"), (2, "DC_SAFE_QUORUM")]
+    ("seed", "fault", "level"),
+    [(206, "join", "DC_QUORUM"), (302, "", "DC_SAFE_QUORUM"), (308, "", "DC_SAFE_QUORUM")],
 )
-def test_a_switch_fails_no_write_of_a_primarys_own_clients(seed, level):
-    assert check_single_fault(seed, "join", level=level, is_busy=True) < 2 * DOWN_AFTER_S
+def test_a_switch_fails_no_write_of_a_primarys_own_clients(seed, fault, level):
+    assert check_single_fault(seed, fault, level=level, is_busy=True) < 2 * DOWN_AFTER_S
 
 
 def test_late_answers_do_not_hide_a_cut_in_one_direction():

@@ -163,7 +163,7 @@ def _add_requests(coordinator: Coordinator) -> None:
         coordinator.cluster.initial_sync,
     )
     comparing = Comparing(
-        coordinator.replica, coordinator.cluster.horizons, *waiting, coordinator.uncommitted
+        coordinator.replica, coordinator.cluster.horizons, *waiting, coordinator.uncommitted, router
     )
     coordinator.quorums = router.quorums = Quorums(
         comparing, executor, forwarder, long_replies, coordinator.messages

@@ -11,6 +11,7 @@ from tests.unit.simulated.spanning import QUORUM, Client, Cluster, started
 from trio_dynomite.cluster.links.broadcast import Reply
 from trio_dynomite.coordinator.locks import copies, ledger, recalls, txn_coordinator
 from trio_dynomite.coordinator.locks.messages import Post
+from trio_dynomite.coordinator.requests import safe_levels
 from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 from trio_dynomite.protocol.calls import Apply, LockKeys, Recall, UnlockKeys
@@ -35,6 +36,7 @@ EXISTS = ["EXISTS", "jobs", *[f"job:{at}" for at in range(JOBS)]]
 def small_window(monkeypatch: pytest.MonkeyPatch) -> None:
     for module in (txn_coordinator, ledger, recalls):
         monkeypatch.setattr(module, "WINDOW", WINDOW)
+    monkeypatch.setattr(safe_levels, "KEYS_AT_ONCE", WINDOW)
 
 
 def with_jobs(*racks: list[int]) -> tuple[Cluster, Client]:

@@ -23,6 +23,7 @@ from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.cluster.recovery.horizon import Horizons
 from trio_dynomite.cluster.replication.batch import Batch, Waiter
 from trio_dynomite.cluster.replication.pull import Pull
+from trio_dynomite.coordinator.requests.router import Router
 from trio_dynomite.data.effect import Flat, as_partial
 from trio_dynomite.model import Level
 from trio_dynomite.storage.sizes import LARGE_BYTES
@@ -56,6 +57,7 @@ class Comparing:
     turn: Turn
     counters: Counters
     uncommitted: WriteGate
+    router: Router
 
 
 @define(eq=False)

@@ -25,7 +25,6 @@ from trio_dynomite.coordinator.requests.internal_commands import (
     TRY_READING,
 )
 from trio_dynomite.coordinator.requests.request import ReplyTo, Request, over_limit
-from trio_dynomite.coordinator.requests.router import Router
 from trio_dynomite.coordinator.requests.safe_levels import compare_keys
 from trio_dynomite.coordinator.requests.ticket import UNDONE
 from trio_dynomite.coordinator.routing.levels import VERIFIED
@@ -261,7 +260,6 @@ class WriteReply(Comparison):
 
     term: int = field(kw_only=True)
     """The replica set's `term` when the write ran."""
-    router: Router = field(kw_only=True)
 
     def answer(self) -> bytes:
         """Return the reply of the write."""
@@ -284,7 +282,7 @@ class WriteReply(Comparison):
         if failure or not self.keys:
             self.waiter.done(failure or reply)
         else:
-            compare_keys(self.router, self.keys, self.level, compared)
+            compare_keys(self.comparing.router, self.keys, self.level, compared)
 
     def _if_still_primary(self, reply: bytes) -> bytes:
         if self._is_still_primary:
@@ -471,8 +469,6 @@ class Quorums:
         self, replica_set: ReplicaSet, spec: CommandSpec, args: list[bytes], caller: Caller
     ) -> bytes | None:
         """Execute the write, send its effects to the replicas that the level needs, and compare."""
-        if replica_set.read_shortfall[caller.write_level] is not None:
-            return nothing_done(nobody_to_compare_with(caller.write_level))
         everywhere = caller.write_level == Level.DC_EACH_SAFE_QUORUM
         batch = replica_set.direct if everywhere else replica_set.batch
         first = len(batch.effects)
@@ -534,7 +530,6 @@ class Quorums:
             caller.write_level,
             keys,
             term=replica_set.succession.term,
-            router=self.forwarder.router,
             batch=batch,
             need=need,
         )
@@ -572,12 +567,7 @@ class Quorums:
         keys = self._keys_on(replica_set, spec, args)
         keys = keys + self.found_beside(replica_set, keys)
         confirmation = Confirmation(
-            self.comparing,
-            replica_set,
-            caller.write_level,
-            keys,
-            term=replica_set.succession.term,
-            router=self.forwarder.router,
+            self.comparing, replica_set, caller.write_level, keys, term=replica_set.succession.term
         )
         confirmation.reply, confirmation.has_ticket = reply, caller.ticket is not None
         waiter = _waiter(caller, announcer)
@@ -622,12 +612,7 @@ class Quorums:
         def compare() -> None:
             if is_valid() and (compared := replica_set.compared(level)):
                 confirmation = Confirmation(
-                    self.comparing,
-                    replica_set,
-                    level,
-                    [],
-                    term=replica_set.succession.term,
-                    router=self.forwarder.router,
+                    self.comparing, replica_set, level, [], term=replica_set.succession.term
                 )
                 confirmation.begin(ReplyTo(lambda failure: then(not failure and is_valid())), compared)
             else:

@@ -10,7 +10,7 @@ from trio_dynomite.coordinator.requests.router import Router, ask
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.replies import is_error
 
-_KEYS_AT_ONCE = 1000
+KEYS_AT_ONCE = 1000
 
 
 def compare_keys(
@@ -25,10 +25,10 @@ def compare_keys(
     def compared(outcome: bytes) -> None:
         if is_error(outcome):
             done(outcome[1:-2].decode().partition(" ")[2])
-        elif rest := keys[_KEYS_AT_ONCE:]:
+        elif rest := keys[KEYS_AT_ONCE:]:
             on_progress()
             compare_keys(router, rest, level, done, on_progress)
         else:
             done(None)
 
-    ask(router, COMPARE, [COMPARE.name.encode(), *keys[:_KEYS_AT_ONCE]], (level, level), ReplyTo(compared))
+    ask(router, COMPARE, [COMPARE.name.encode(), *keys[:KEYS_AT_ONCE]], (level, level), ReplyTo(compared))
