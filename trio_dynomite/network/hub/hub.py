@@ -115,7 +115,8 @@ class Hub:
 
         `wait_s` limits the wait for a first event. It should be at most a millisecond, because all tasks
         wait."""
-        events = self._wait(wait_s, act is not None)
+        # Work in slices gets one in each turn, so the core must not go on with turns of its own.
+        events = self._wait(wait_s, act is not None or self.has_more())
         if events is None and act is None and not self.has_more():
             return False
         started = time.perf_counter()
