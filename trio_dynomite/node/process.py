@@ -48,7 +48,7 @@ from trio_dynomite.network.hub.handshakes import Handshakes
 from trio_dynomite.network.hub.hub import Hub
 from trio_dynomite.network.sealing import Seal
 from trio_dynomite.network.supervisor import Supervisors
-from trio_dynomite.node import collector, store_factory
+from trio_dynomite.node import allocator, collector, store_factory
 from trio_dynomite.node.events import log_event
 from trio_dynomite.node.leftovers import uses_files
 from trio_dynomite.node.listeners import Listeners
@@ -241,6 +241,7 @@ class NodeProcess:
         Raises UnsentError if it may have had the only copy of data that running peers lack, or drops writes
         that its storage has refused."""
         log.info("starting", version=__version__, core=core_of(self.server))
+        allocator.keep_buffers()
         pauses = collector.tune(self.coordinator.store.freeze)
         self.server.statistics.more = self._statistics(pauses)
         try:

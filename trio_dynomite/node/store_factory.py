@@ -6,10 +6,7 @@ be installed elsewhere.
 
 from __future__ import annotations
 
-import ctypes
 import math
-import os
-import platform
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
@@ -27,6 +24,7 @@ from trio_dynomite.coordinator.coordinator import Coordinator
 from trio_dynomite.errors import ConfigError, ConfigProblem, DynomiteError
 from trio_dynomite.native import compiled
 from trio_dynomite.network.hub.clock import wall_ms
+from trio_dynomite.node import allocator
 from trio_dynomite.node.coordinator_factory import in_memory
 from trio_dynomite.node.events import log_event
 from trio_dynomite.node.leftovers import (
@@ -56,7 +54,6 @@ if TYPE_CHECKING:
     from trio_dynomite.storage.rocksdb.tidying import Tidying
     from trio_dynomite.storage.snapshotter import Snapshotter
 
-_M_ARENA_MAX = -8
 _STRAY_TABLES = (
     "has tables, but no file CURRENT: write the name of the newest MANIFEST file into that, or move the"
     " directory away to start empty"
@@ -133,15 +130,6 @@ def note_run(settings: Settings, name: str, *, has_stopped: bool, write_counter:
     )
 
 
-def _use_one_arena() -> None:
-    """Let all threads share their free memory, unless the operator has chosen otherwise.
-
-    The GNU C library gives threads arenas of their own. The blocks of RocksDB's cache move between those of
-    the threads that read, and each arena keeps the most memory that it has ever had."""
-    if platform.libc_ver()[0] == "glibc" and "MALLOC_ARENA_MAX" not in os.environ:
-        ctypes.CDLL(None).mallopt(_M_ARENA_MAX, 1)
-
-
 def _engine_maker(settings: Settings, path: Path) -> Callable[[Partitioner], Store]:
     if settings.storage.engine == kinds.MEMORY:
         return _from_snapshot(path) if settings.storage.snapshot_every else in_memory
@@ -157,7 +145,7 @@ def _engine_maker(settings: Settings, path: Path) -> Callable[[Partitioner], Sto
         _make(path)
         if has_stray_tables(path):
             raise ConfigError(str(path), (ConfigProblem("storage.path", _STRAY_TABLES),))
-        _use_one_arena()
+        allocator.use_one_arena()
         store = open_store(
             str(path),
             partitioner.slot,
