@@ -131,7 +131,8 @@ def _build_stale(folder: Path) -> None:
 
 def checksum(source: Path) -> bytes:
     """Of all that a module is made from: its source, the declarations that it imports, and this file."""
-    parts = [source]
+    included = re.findall(r'^include "(.+)"', source.read_text("utf-8"), re.MULTILINE)
+    parts = [source, *map(SOURCES.joinpath, included)]
     for path in parts:
         imported = re.findall(r"trio_dynomite\.native\.(\w+) cimport", path.read_text("utf-8"))
         for name in (path.stem, *imported):

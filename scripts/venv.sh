@@ -13,7 +13,7 @@ stamp="$venv/.installed${*:+-}$(echo "$*" | tr ' ' '-')"
 versions=any
 if [ $# -gt 0 ]; then versions="${VERSIONS:-locked}"; fi
 wanted="$(cat pyproject.toml scripts/venv.sh scripts/versions.* | cksum) $PWD $versions"
-core="$(cat hatch_build.py trio_dynomite/native/*.p[xy][dx] | cksum)"
+core="$(cat hatch_build.py trio_dynomite/native/*.pyx trio_dynomite/native/*.px[di] | cksum)"
 unfinished="$venv/.unfinished"
 missing=trio_dynomite/native/missing.txt
 

@@ -1,6 +1,7 @@
 """Two ways, one behaviour: a node with the native core and one without are sent the same bytes, cut
 anywhere."""
 
+import os
 import re
 from itertools import accumulate, pairwise
 
@@ -11,6 +12,7 @@ from hypothesis import strategies as st
 from tests.conformance.conversations import GENERIC, KEYS, SET_OPTIONS, STRINGS, request, some
 from tests.conformance.families import FAMILIES
 from tests.conformance.native_subject import NativeSubject, asked, encoded, heard, replies, together
+from tests.conformance.usual_forms import conversation
 from tests.search import settings_for
 from trio_dynomite.config.settings import Limits
 from trio_dynomite.native import why_missing
@@ -128,6 +130,24 @@ def test_node_behaves_the_same_with_and_without_the_native_core(
         outcome(NativeSubject(is_native, partitioner, limits), feature, database, first, pieces)
         for is_native in (True, False)
     ]
+    assert with_core == without
+
+
+@pytest.mark.usefixtures("few_slots")
+@pytest.mark.parametrize("seed", range(int(os.environ.get("USUAL_SEEDS", "8"))))
+def test_native_functions_on_collections_do_what_the_python_functions_do(seed: int) -> None:
+    requests = [["HELLO", str(2 + seed % 2)], *conversation(seed, 600)]
+    data = [encoded(tuple(map(str.encode, request))) for request in requests]
+    pieces = [b"".join(data[at : at + 3]) for at in range(0, len(data), 3)]
+
+    subjects = [NativeSubject(is_native) for is_native in (True, False)]
+    for subject in subjects:
+        subject.server.scripts.memory_max = 2 << 20
+
+    with_core, without = [outcome(one, "nothing", 7 * (seed % 4 == 3), [], pieces) for one in subjects]
+
+    for piece, ours, reference in zip(pieces, with_core[0], without[0], strict=True):
+        assert ours == reference, piece
     assert with_core == without
 
 

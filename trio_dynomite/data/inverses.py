@@ -1,4 +1,4 @@
-"""Inverses: what takes back one change of a body (`undo.py`, `rollback_log.py`).
+"""Inverses: what takes back one change of a body (`storage/undo.py`, `storage/rollback_log.py`).
 
 An inverse is made before its change, and keeps only what the change replaces. It must be called when the body
 is again as the change has left it.
@@ -66,10 +66,11 @@ class Replaced:
 
 def _of_cells(body: Cells, elements: list[bytes]) -> Inverse:
     """Return the inverse of any change to these elements."""
-    return partial(_restore_cells, body, body.made, elements, list(map(body.cells.get, elements)))
+    return partial(restore_cells, body, body.made, elements, list(map(body.cells.get, elements)))
 
 
-def _restore_cells(body: Cells, made: int, elements: list[bytes], cells: list[Record | None]) -> None:
+def restore_cells(body: Cells, made: int, elements: list[bytes], cells: list[Record | None]) -> None:
+    """Give elements their former cells."""
     for element, cell in zip(elements, cells, strict=True):
         if cell is not None:
             body.put(element, cell)

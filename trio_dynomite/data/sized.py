@@ -17,7 +17,7 @@ _BYTES_AN_ITEM = 160
 def shrink(table: Any) -> None:
     """Free the room of the items that a dictionary has lost, if they are many. Python keeps it until the
     dictionary grows again, and `maxmemory` counts only the items. The order stays, also in a `SortedDict`."""
-    if table.__sizeof__() > _BYTES_AN_ITEM * (len(table) + 3):
+    if isinstance(table, dict) and table.__sizeof__() > _BYTES_AN_ITEM * (len(table) + 3):
         items = dict(dict.items(table))
         dict.clear(table)
         dict.update(table, items)

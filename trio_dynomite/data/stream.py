@@ -44,7 +44,7 @@ class StreamBody:
     """The number of operations on groups. An engine on disk writes groups when it has grown."""
     containers: Containers = MEMORY
     """Where the entries are stored."""
-    _changed_group: bytes = field(default=b"", init=False)
+    changed_group: bytes = field(default=b"", init=False)
     _others_size: int | None = field(default=None, init=False)
     """The bytes of all groups except the one that was changed last; None: nobody has asked yet."""
 
@@ -69,7 +69,7 @@ class StreamBody:
     @property
     def groups_size(self) -> int:
         """Return about the bytes of all groups. Only the first call looks at each."""
-        changed = self._size_of_group(self._changed_group)
+        changed = self._size_of_group(self.changed_group)
         if self._others_size is None:
             self._others_size = sum(map(self._size_of_group, self.groups)) - changed
         return self._others_size + changed
@@ -81,9 +81,9 @@ class StreamBody:
     def before_group_change(self, name: bytes) -> None:
         """Note that a group is created, changed or removed next."""
         self.group_changes += 1
-        if self._others_size is not None and name != self._changed_group:
-            self._others_size += self._size_of_group(self._changed_group) - self._size_of_group(name)
-        self._changed_group = name
+        if self._others_size is not None and name != self.changed_group:
+            self._others_size += self._size_of_group(self.changed_group) - self._size_of_group(name)
+        self.changed_group = name
 
     def apply(self, operation: list[Any]) -> Any:
         """Apply an operation, `[name, argument…]`, and return the result of its method.

@@ -2,6 +2,7 @@
 
 Pending entries are stored in the group, in the order of their ids. Each consumer also has its own ids,
 because Redis asks for both: https://redis.io/docs/latest/develop/data-types/streams/
+The native core replaces both containers by its own when it first changes them (`native/entries.pyx`).
 """
 
 from collections.abc import Iterable, Iterator

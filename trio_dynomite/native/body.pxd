@@ -4,7 +4,7 @@ from cpython.object cimport PyObject
 from libc.stdint cimport int64_t, uint8_t, uint16_t, uint32_t, uint64_t
 
 from trio_dynomite.native.cell cimport Cell
-from trio_dynomite.native.records cimport Stamp, Sum
+from trio_dynomite.native.records cimport Stamp, Sum, prefetch
 from trio_dynomite.native.tree cimport Cursor, Tree
 from trio_dynomite.native.varints cimport Text
 
@@ -89,3 +89,10 @@ cdef inline int64_t due_ms(Body body) noexcept:
 
 cdef inline uint64_t place_of(uint64_t hashed) noexcept:
     return hashed & (<uint64_t>1 << PLACE_BITS) - 1
+
+
+cdef inline void prefetch_packed(Body body) noexcept:
+    """Load the first packed cells together; a search would wait for each line of the cache in turn."""
+    cdef size_t at
+    for at in range(0, min(body.packed_size, 2048), 64):
+        prefetch(body.packed + at)

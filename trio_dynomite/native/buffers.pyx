@@ -17,6 +17,7 @@ cdef enum:
     DEEPEST = 64
     NIL = 0xC0
     BIN_8 = 0xC4
+    FLOAT_64 = 0xCB
     UINT_8 = 0xCC
     INT_8 = 0xD0
     ARRAY_16 = 0xDC
@@ -177,6 +178,13 @@ cdef int pack_signed(Buffer* buffer, int64_t number) except -1:
     return _pack(buffer, INT_8 + 3, <uint64_t>number, 8)
 
 
+cdef int pack_double(Buffer* buffer, double number) except -1:
+    """Append a float of 64 bits."""
+    cdef uint64_t bits = 0
+    memcpy(&bits, &number, 8)
+    return _pack(buffer, FLOAT_64, bits, 8)
+
+
 cdef int pack_bytes(Buffer* buffer, const uint8_t* value, size_t size) except -1:
     """Append bytes."""
     if size < 1 << 8:
@@ -285,6 +293,16 @@ cdef int read_signed(Packed* data, int64_t* number) noexcept nogil:
     else:
         number[0] = <int64_t>value
     data.at += 1 + size
+    return 1
+
+
+cdef int read_double(Packed* data, double* number) noexcept nogil:
+    """Read a float of 64 bits."""
+    if data.end - data.at < 9 or data.at[0] != FLOAT_64:
+        return 0
+    cdef uint64_t bits = _number(data.at + 1, 8)
+    memcpy(number, &bits, 8)
+    data.at += 9
     return 1
 
 

@@ -1,5 +1,6 @@
 """One cell of a hash, a set or a sorted set: decoded, as bytes, and as a Python tuple."""
 
+from libc.math cimport fabs, floor
 from libc.stdint cimport int64_t, uint8_t, uint32_t, uint64_t
 
 from trio_dynomite.native.records cimport Stamp, Sum
@@ -65,3 +66,8 @@ cdef inline bint is_same(Stamp a, Stamp b) noexcept:
 
 cdef inline bint is_dated(Cell* cell) noexcept:
     return cell.expires_ms or cell.expiry.clock or cell.expiry.node
+
+
+cdef inline bint is_exact(double score) noexcept:
+    """Whether sums with it do not depend on their order."""
+    return fabs(score) < 9007199254740992.0 and score == floor(score)

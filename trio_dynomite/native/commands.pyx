@@ -53,17 +53,13 @@ cdef inline int _event(Keyspace ks, int event_class, str name, Request* request)
     return ks.event(event_class, name, request.args[1], request.sizes[1])
 
 
-cdef inline int _add_null(Buffer* out, int resp) except -1:
-    return add(out, b"_\r\n", 3) if resp == 3 else add(out, b"$-1\r\n", 5)
-
-
 cdef int _add_value(Entry* entry, Buffer* out, int resp) except -1:
     """Write a string as reply. Return 0 if the core cannot compute its value."""
     cdef int64_t total
     cdef uint8_t[20] digits
     cdef Count count
     if entry == NULL:
-        _add_null(out, resp)
+        add_null(out, resp)
         return 1
     if entry.form & IS_COUNTED:
         count = count_of(entry)
@@ -117,17 +113,6 @@ cdef struct Options:
     int64_t expires_ms
 
 
-cdef inline bint _is(const uint8_t* word, size_t size, const char* name) noexcept nogil:
-    """Whether `word` is `name` in any case. Names have letters only."""
-    cdef size_t at
-    if size != length_of(name):
-        return False
-    for at in range(size):
-        if (word[at] | 32) != name[at]:
-            return False
-    return True
-
-
 cdef int _expires_ms(
     const uint8_t* amount, size_t size, int64_t unit_ms, int64_t from_ms, int64_t now_ms, int64_t* expires_ms
 ) noexcept nogil:
@@ -146,13 +131,13 @@ cdef int _read_lifetime(Request* request, int at, int64_t now_ms, int64_t* expir
     cdef int64_t unit_ms, from_ms
     if at + 1 >= request.count:
         return 0
-    if _is(word, size, b"ex"):
+    if is_word(word, size, b"ex"):
         unit_ms, from_ms = 1000, now_ms
-    elif _is(word, size, b"px"):
+    elif is_word(word, size, b"px"):
         unit_ms, from_ms = 1, now_ms
-    elif _is(word, size, b"exat"):
+    elif is_word(word, size, b"exat"):
         unit_ms, from_ms = 1000, 0
-    elif _is(word, size, b"pxat"):
+    elif is_word(word, size, b"pxat"):
         unit_ms, from_ms = 1, 0
     else:
         return 0
@@ -167,15 +152,15 @@ cdef int _read_options(Request* request, int64_t now_ms, Options* options) noexc
     options[0] = Options(False, False, 0, 0)
     while at < request.count:
         word, size = request.args[at], request.sizes[at]
-        if _is(word, size, b"nx") and not options.condition:
+        if is_word(word, size, b"nx") and not options.condition:
             options.condition = 1
-        elif _is(word, size, b"xx") and not options.condition:
+        elif is_word(word, size, b"xx") and not options.condition:
             options.condition = 2
-        elif _is(word, size, b"get") and not options.answers_old:
+        elif is_word(word, size, b"get") and not options.answers_old:
             options.answers_old = True
         elif options.keeps or options.expires_ms:
             return 0
-        elif _is(word, size, b"keepttl"):
+        elif is_word(word, size, b"keepttl"):
             options.keeps = True
         elif _read_lifetime(request, at, now_ms, &options.expires_ms):
             at += 1
@@ -205,7 +190,7 @@ cdef int set_(Keyspace ks, int slot, Request* request, Buffer* out, int resp) ex
                 return 0
             _count_read(ks, entry)
         elif not is_done:
-            _add_null(out, resp)
+            add_null(out, resp)
         if not is_done:
             return 1
         if options.keeps and entry != NULL:
@@ -289,7 +274,7 @@ cdef int getdel(Keyspace ks, int slot, Request* request, Buffer* out, int resp) 
 cdef int getex(Keyspace ks, int slot, Request* request, Buffer* out, int resp) except -1:
     cdef Entry* entry
     cdef int64_t expires_ms = 0
-    cdef bint persists = request.count == 3 and _is(request.args[2], request.sizes[2], b"persist")
+    cdef bint persists = request.count == 3 and is_word(request.args[2], request.sizes[2], b"persist")
     if request.count == 4 and not _read_lifetime(request, 2, ks.now_ms, &expires_ms):
         return 0
     if request.count == 3 and not persists:
@@ -474,10 +459,15 @@ _natives[:] = [
 ]
 
 
-cdef Native* native_of(bytes name) noexcept:
-    """Return the native function of a command, or NULL. A name may begin with a zero byte."""
+cdef Native* find_native(Native* natives, size_t count, bytes name) noexcept:
+    """A name may begin with a zero byte."""
     cdef size_t at
-    for at in range(sizeof(_natives) // sizeof(Native)):
-        if length_of(_natives[at].name + 1) == len(name) - 1 and not memcmp(_natives[at].name, <char*>name, len(name)):
-            return &_natives[at]
+    for at in range(count):
+        if length_of(natives[at].name + 1) == len(name) - 1 and not memcmp(natives[at].name, <char*>name, len(name)):
+            return &natives[at]
     return NULL
+
+
+cdef Native* native_of(bytes name) noexcept:
+    """Return the native function of a command, or NULL."""
+    return find_native(_natives, sizeof(_natives) // sizeof(Native), name)

@@ -14,7 +14,7 @@ cimport cython
 from cpython.object cimport PyObject
 from libc.stdint cimport int64_t, uint8_t, uint64_t
 
-from trio_dynomite.native.buffers cimport Buffer, Packed, add, pack_bytes, release, skip
+from trio_dynomite.native.buffers cimport Buffer, Packed, add, emptied, pack_bytes, release, skip
 from trio_dynomite.native.cells cimport is_native
 from trio_dynomite.native.clients cimport (
     ASKED, AWAY, FETCHED, LONG_BYTES, OF_READS, PARTS_MAX, SPLIT, Bundle, Client, Division, Part, Portion, ReplicaSet,
@@ -28,7 +28,7 @@ from trio_dynomite.native.records cimport IS_COUNTED, IS_OBJECT, Entry, count_of
 from trio_dynomite.native.requests cimport Request, arguments_of, pack_request, read_packed, read_request
 from trio_dynomite.native.ring cimport Place
 from trio_dynomite.native.running cimport Runner
-from trio_dynomite.native.table cimport EXEC, MULTI, TRANSACTION, Command
+from trio_dynomite.native.table cimport EXEC, MULTI, PING, TRANSACTION, Command
 from trio_dynomite.native.tallies cimport Tallies
 
 from trio_dynomite.commands.long_replies import LongReply
@@ -191,7 +191,7 @@ cdef class Core:
         cdef ReplicaSet replica_set
         cdef Command asked
         cdef int need = DECLINED
-        cdef bint is_alone
+        cdef bint is_alone, may_block
         cdef Item item = ONE
         cdef size_t wanted = 0
         cdef const uint8_t* fetched = data + size  # the records of the requests up to here were asked for
@@ -219,6 +219,9 @@ cdef class Core:
             asked = self.placer.asked
             if asked is not None and asked.form == MULTI:
                 replica_set = self.placer.place_transaction(client, &request, self.end)
+            may_block = replica_set is None and asked is not None and asked.find_keys != NULL
+            if may_block:
+                replica_set = self.placer.place_pop(client, &request)
             if self.is_congested and replica_set is not None and self._waits_to_write(client, replica_set, &request):
                 break
             missing = None if replica_set is None or at < fetched else self._missing(&request, None)
@@ -230,9 +233,10 @@ cdef class Core:
                     break
                 continue
             if replica_set is None:
-                need = DECLINED
+                need = 0 if _is_ping(client, asked, &request) else DECLINED
             elif item == ONE:
                 need = self._need(client, replica_set, &request)
+                need = DECLINED if may_block and need == AWAY else need
             else:
                 need = self._need_of_item(client, replica_set, &request, item)
             if need == DECLINED or need == LATER:
@@ -247,7 +251,9 @@ cdef class Core:
                 self._queue(client)
             if need and (<Command>request.command).writes:
                 self._note_unanswered(replica_set)  # before it runs: a transaction places its commands again
-            if need == SPLIT:
+            if replica_set is None:
+                self._say(client, b"+PONG\r\n", 7)
+            elif need == SPLIT:
                 self._split(client, &request)
             elif item == SEVERAL:
                 self._get_items(client, replica_set, &request)
@@ -474,7 +480,7 @@ cdef class Core:
             if client.division is None and client.spoken is None:
                 if not _run_short(self.runner, replica_set, request, &client.out, client.resp):
                     return DECLINED
-            elif _run_short(self.runner, replica_set, request, _emptied(&self.reply), client.resp):
+            elif _run_short(self.runner, replica_set, request, emptied(&self.reply), client.resp):
                 self._say(client, self.reply.data, self.reply.size)
             else:
                 return DECLINED
@@ -482,7 +488,7 @@ cdef class Core:
                 return self.runner.wake()
             return self._sample(request) if self.read_chance else 0
         if need > 0 and not command.writes:
-            if not _run_short(self.runner, replica_set, request, _emptied(&self.reply), client.resp):
+            if not _run_short(self.runner, replica_set, request, emptied(&self.reply), client.resp):
                 return DECLINED
         if client.division is None:
             client.division = Division()
@@ -506,7 +512,7 @@ cdef class Core:
 
     cdef int _reply_to(self, ReplicaSet replica_set, Request* request, int resp) except -1:
         """Run a request, and leave its reply in `reply`."""
-        return self.runner.run(replica_set, request, _emptied(&self.reply), resp)
+        return self.runner.run(replica_set, request, emptied(&self.reply), resp)
 
     cdef int _say(self, Client client, const uint8_t* reply, size_t size) except -1:
         """Add a reply that waits only for the earlier ones."""
@@ -703,9 +709,9 @@ cdef class Core:
         cdef Command command = <Command>request.command
         cdef int64_t began_ns, now_ns
         if command.native != NULL:
-            return _run_short(self.runner, replica_set, request, _emptied(&self.reply), resp)
+            return _run_short(self.runner, replica_set, request, emptied(&self.reply), resp)
         began_ns = self.tallies.now_ns()
-        cdef bint has_run = _run_short(self.runner, replica_set, request, _emptied(&self.reply), resp)
+        cdef bint has_run = _run_short(self.runner, replica_set, request, emptied(&self.reply), resp)
         now_ns = self.tallies.now_ns()
         if client is not None:
             self.tallies.took(client, command, request, now_ns - began_ns)
@@ -805,7 +811,7 @@ cdef class Core:
                 if writes and (need < 0 or not self.runner.make_room(&request)):
                     return
                 first = replica_set.batch_size() if writes and need else 0
-                if not _run_short(self.runner, replica_set, &request, _emptied(&self.reply), resp):
+                if not _run_short(self.runner, replica_set, &request, emptied(&self.reply), resp):
                     return
                 pack_bytes(&replies.buffer, self.reply.data, self.reply.size)
                 replies.count += 1
@@ -819,6 +825,10 @@ cdef class Core:
                     self._keep_time(self.tallies.now_ns())
         finally:
             self.leave()
+
+
+cdef inline bint _is_ping(Client client, Command asked, Request* request) noexcept:
+    return asked is not None and asked.form == PING and request.count == 1 and client.rights is None
 
 
 cdef inline bint _is_here(Core core, Request* request, int slot, int at) except -1:
@@ -862,18 +872,13 @@ cdef bint _place_next(Core core, Packed* data, Request* request, ReplicaSet repl
     return True
 
 
-cdef inline Buffer* _emptied(Buffer* reply) noexcept:
-    if reply.room > LONG_BYTES:
-        release(reply)
-    reply.size = 0
-    return reply
-
-
 cdef inline bint _run_short(Runner runner, ReplicaSet replica_set, Request* request, Buffer* out, int resp) except -1:
     """Run a request. Return False for a read with a long reply: Python runs it again, and in slices."""
     cdef Command command = <Command>request.command
     if command.native != NULL or command.writes or not (command.has_one_key or command.spec.may_slice):
         runner.run(replica_set, request, out, resp)
+        return True
+    if runner.keyspace.table.source is None and runner.run_natively(None, command, request, out, resp):
         return True
     hits, misses = runner.host.hits, runner.host.misses
     runner.host.may_slice = True

@@ -2,8 +2,9 @@
 
 from libc.stdint cimport int64_t, uint8_t, uint32_t, uint64_t
 
-from trio_dynomite.native.buffers cimport Packed
+from trio_dynomite.native.buffers cimport Buffer, Packed
 from trio_dynomite.native.effects cimport Effects
+from trio_dynomite.native.merging cimport Merger
 from trio_dynomite.native.records cimport Date, Entry, Stamp, Table
 from trio_dynomite.native.usage cimport Usage
 
@@ -18,6 +19,10 @@ cdef class Keyspace:
     cdef readonly Table table
     cdef Usage usage  # the store's; None unless `maxmemory` or its policy needs it
     cdef Effects effects  # those of the running command; None if no other node has a replica
+    cdef public Merger merger  # None unless its collections are native, too
+    cdef Buffer payload  # of the effect that a command on a collection makes
+    cdef int second_slot  # that of such a command's second key
+    cdef dict replaced  # `Undo`'s, while a script calls a command
     cdef int64_t now_ms
     cdef uint64_t clock  # of the newest timestamp
     cdef uint32_t node

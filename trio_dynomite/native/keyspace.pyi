@@ -9,6 +9,7 @@ from trio_dynomite.native.records import Table
 class Keyspace:
     hits: int
     misses: int
+    merger: object
 
     def __init__(self, table: Table) -> None: ...
     def digest_of(self, slots: list[int], keys: list[bytes]) -> int: ...

@@ -21,16 +21,18 @@ from trio_dynomite.data.containers import is_on_disk
 
 from trio_dynomite.native.buffers cimport (
     Buffer, Packed, pack_array, pack_bytes, pack_signed, pack_stamp, read_array, read_bytes, read_none,
-    read_signed, read_unsigned, skip, write_number,
+    read_signed, read_unsigned, release, skip, write_number,
 )
 from trio_dynomite.native.cell cimport is_before
 from trio_dynomite.native.effects cimport Effects, read_effects
 from trio_dynomite.native.keys cimport mark_size, weight_of
+from trio_dynomite.native.merging cimport REPLICA, Effect
 from trio_dynomite.native.records cimport (
     HAS_VALUE, IS_COUNTED, IS_DATED, IS_OBJECT, Count, Date, Entry, Stamp, Sum, Table,
     count_of, date_of, digest_of, minus, mixed, plus, prefetch, read_sum, set_count, set_date, stamp_as_int,
     stamp_from_int, sum_of, sum_of_stamp, times, value_of, weight_of_origin,
 )
+from trio_dynomite.native.varints cimport Text
 
 cdef enum:
     OFFSET_MAX = 1 << 29  # no string is longer
@@ -144,6 +146,9 @@ cdef class Keyspace:
     def __init__(self, Table table not None) -> None:
         self.table = table
         self.events = []
+
+    def __dealloc__(self) -> None:
+        release(&self.payload)
 
     def count_as(self, origin) -> None:
         """Set the origin of this node's counts: a timestamp from the start of this run."""
@@ -450,6 +455,7 @@ cdef class Keyspace:
         cdef size_t size = 0
         cdef int64_t expires_ms = 0
         cdef list gaps = []
+        cdef Effect effect
         self.look_at_watchers(store)
         if self.usage is not None:
             self.now_ms = self.usage.clock.now_ms
@@ -466,6 +472,9 @@ cdef class Keyspace:
             payload.end = data.at
             read_signed(&data, &expires_ms)
             if self._join(<int>kind, <int>slot, key, size, clock, origin, payload, expires_ms):
+                continue
+            effect = Effect(<int>kind, Stamp(clock, origin), payload, expires_ms, REPLICA)
+            if self.merger is not None and self.merger.merge_copy(<int>slot, Text(key, size), &effect):
                 continue
             content = _decode(payload.at[:payload.end - payload.at])
             if not apply(slot, kind, key[:size], stamp_as_int(clock, origin), content, expires_ms):

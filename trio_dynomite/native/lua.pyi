@@ -5,4 +5,8 @@ from collections.abc import Callable
 def link(path: bytes) -> bool: ...
 
 class Bridge:
-    def __init__(self, state: int, send: Callable[[list[bytes]], bytes]) -> None: ...
+    native_calls: object
+
+    def __init__(
+        self, state: int, send: Callable[[list[bytes]], bytes], fail: Callable[[BaseException], bytes]
+    ) -> None: ...

@@ -14,7 +14,9 @@ from libc.stdio cimport snprintf
 from libc.stdlib cimport strtod, strtoll
 from libc.string cimport memchr, memcpy, strchr, strncmp
 
-from trio_dynomite.native.buffers cimport write_number
+from trio_dynomite.native.buffers cimport Buffer, emptied, release, write_number
+from trio_dynomite.native.requests cimport ARGUMENTS_MAX, Request
+from trio_dynomite.native.script_calls cimport ScriptCalls
 
 cdef extern from "<dlfcn.h>" nogil:
     void* dlopen(const char* path, int flags)
@@ -90,13 +92,16 @@ def link(bytes path not None) -> bool:
 cdef class Bridge:
     """The C functions of one machine. It must live as long as that runs."""
 
-    cdef object send
+    cdef public ScriptCalls native_calls  # None if Python runs all commands of this script
+    cdef object send, fail
     cdef bytes reply
+    cdef Buffer native_reply
     cdef char* scratch
 
-    def __init__(self, size_t state, send) -> None:
-        """Add the functions to the globals of a Lua state. `send` runs a command, and never raises."""
-        self.send, self.scratch = send, <char*>PyMem_RawMalloc(TEXT_BYTES)
+    def __init__(self, size_t state, send, fail) -> None:
+        """Add the functions to the globals of a Lua state. `send` runs a command, and never raises. `fail` takes an
+        exception, and returns the reply that stops the script."""
+        self.send, self.fail, self.scratch = send, fail, <char*>PyMem_RawMalloc(TEXT_BYTES)
         if self.scratch == NULL:
             raise MemoryError
         _install(<void*>state, b"native_command", <void*>_command, <PyObject*>self)
@@ -107,6 +112,7 @@ cdef class Bridge:
 
     def __dealloc__(self) -> None:
         PyMem_RawFree(self.scratch)
+        release(&self.native_reply)
 
 
 cdef void _install(void* state, const char* name, void* function, void* upvalue) noexcept nogil:
@@ -146,23 +152,49 @@ cdef int _command(void* state) noexcept nogil:
 cdef const char* _send(void* owner, void* state, int count, size_t* size) noexcept with gil:
     """Return the reply to the strings and integers on the stack. Reading them allocates nothing in Lua."""
     cdef Bridge bridge = <Bridge>owner
-    cdef list args = []
-    cdef uint8_t[20] digits
-    cdef const char* text
-    cdef int at
-    for at in range(1, count + 1):
-        if lua.type(state, at) == STRING:
-            text = lua.tolstring(state, at, size)
-            args.append(text[:size[0]])
-        else:
-            args.append(digits[:write_number(digits, <int64_t>lua.tonumber(state, at))])
-    bridge.reply = bridge.send(args)
+    try:
+        if bridge.native_calls is not None and count <= ARGUMENTS_MAX and _run_natively(bridge, state, count):
+            size[0] = bridge.native_reply.size
+            return <const char*>bridge.native_reply.data
+        bridge.reply = bridge.send(_arguments(state, count))
+    except BaseException as failure:
+        bridge.reply = bridge.fail(failure)
     size[0] = len(bridge.reply)
     return bridge.reply
 
 
+cdef const uint8_t* _argument(void* state, int at, uint8_t* digits, size_t* size) noexcept:
+    if lua.type(state, at + 1) == STRING:
+        return <const uint8_t*>lua.tolstring(state, at + 1, size)
+    size[0] = write_number(digits, <int64_t>lua.tonumber(state, at + 1))
+    return digits
+
+
+cdef list _arguments(void* state, int count):
+    cdef list args = []
+    cdef uint8_t[20] digits
+    cdef const uint8_t* text
+    cdef size_t size = 0
+    cdef int at
+    for at in range(count):
+        text = _argument(state, at, digits, &size)
+        args.append(text[:size])
+    return args
+
+
+cdef bint _run_natively(Bridge bridge, void* state, int count) except -1:
+    cdef uint8_t[ARGUMENTS_MAX][20] digits
+    cdef Request request
+    cdef int at
+    request.count = count
+    for at in range(count):
+        request.args[at] = _argument(state, at, digits[at], &request.sizes[at])
+    return bridge.native_calls.run(&request, emptied(&bridge.native_reply))
+
+
 cdef void _drop_reply(void* owner) noexcept with gil:
     (<Bridge>owner).reply = None
+    emptied(&(<Bridge>owner).native_reply)
 
 
 cdef const char* _push_reply(void* state, const char* at, const char* end, int depth) noexcept nogil:

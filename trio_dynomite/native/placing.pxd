@@ -20,12 +20,16 @@ cdef class Placer:
     cdef list replica_sets
     cdef ReplicaSet several  # stands for the replica sets of keys that have more than one
     cdef Command asked  # the command of the last request as its client sent it
-    cdef list words, keys  # the arguments and keys of the last irregular request
+    cdef list words, keys  # the arguments and keys of the last request that Python has prepared; else None
+    cdef set scripts  # those that it has let pass as they are since `Runner.enter`, and whether for a client
     cdef Buffer names  # those of the last request's keys, if its client is in a numbered database
     cdef list queued  # the commands of the last transaction
     cdef Buffer queue, queued_keys
 
     cdef ReplicaSet place(self, Client client, Request* request)
+    cdef ReplicaSet place_pop(self, Client client, Request* request)
+    cdef ReplicaSet _place_keys(self, Client client, Request* request)
+    cdef bint _is_known_script(self, Client client, Request* request) except -1
     cdef ReplicaSet place_items(self, Client client, Request* request)
     cdef size_t wanted(self, const uint8_t* at, const uint8_t* end) noexcept
     cdef bint may_wait_for(self, size_t size) noexcept

@@ -6,13 +6,14 @@ refusal.
 
 cimport cython
 from cpython.object cimport PyObject
-from libc.stdint cimport uint8_t, uint32_t
+from libc.stdint cimport int64_t, uint8_t, uint32_t
 from libc.string cimport memcpy
 
 from trio_dynomite.native.buffers cimport Packed, add, extend, pack_bytes, read_array, read_bytes, release
 from trio_dynomite.native.clients cimport Client, ReplicaSet
+from trio_dynomite.native.collections cimport BLOCKING, IMMEDIATE, UNKNOWN, Shape, can_take
 from trio_dynomite.native.keys cimport mark_size
-from trio_dynomite.native.keyspace cimport Keyspace
+from trio_dynomite.native.keyspace cimport Keyspace, parse_number
 from trio_dynomite.native.requests cimport (
     ARGUMENTS_MAX, Request, arguments_of, pack_request, read_packed, read_request, wanted_size,
 )
@@ -40,7 +41,7 @@ cdef class Placer:
         self.keyspace, self.commands, self.prepare, self.argument_bytes = keyspace, commands, prepare, argument_bytes
         self.bulk_max, self.input_max = limits.bulk, limits.unfinished
         self.multibulk_max = min(limits.multibulk, ARGUMENTS_MAX)
-        self.replica_sets, self.several = [], ReplicaSet(None)
+        self.replica_sets, self.several, self.scripts = [], ReplicaSet(None), set()
 
     def __dealloc__(self) -> None:
         release(&self.names)
@@ -59,7 +60,8 @@ cdef class Placer:
         return None if command is None else self._place(client, command, request)
 
     cdef ReplicaSet _place(self, Client client, Command command, Request* request):
-        request.command = <PyObject*>command
+        cdef Shape shape
+        request.command, self.words = <PyObject*>command, None
         if client is not None and client.item_max is None:
             if command.is_internal or not self._is_within_limits(request):
                 return None
@@ -68,16 +70,56 @@ cdef class Placer:
             request.last = command.last if command.last > 0 else request.count + command.last
             if command.step > 1 and (request.count - command.first) % command.step:
                 return None
-            if client is not None:
-                if client.rights is not None and not client.rights.allow(command, request):
-                    return None
-                if not self._name_keys(client, request):
-                    return None
-        elif command.form == TRANSACTION:
-            return self._check_transaction(request)
-        elif command.form != IRREGULAR or not self._prepare(client, request):
+            if client is not None and client.rights is not None and not client.rights.allow(command, request):
+                return None
+            return self._place_keys(client, request)
+        if command.form != IRREGULAR:
+            return self._check_transaction(request) if command.form == TRANSACTION else None
+        if client is None or client.rights is None:
+            shape = UNKNOWN if command.find_keys == NULL else command.find_keys(request)
+            if shape != UNKNOWN:
+                return self._place_keys(client, request) if shape == IMMEDIATE else None
+            if command is self.commands.evalsha and self._is_known_script(client, request):
+                return self._replica_set_of_keys(request)
+        return self._replica_set_of_keys(request) if self._prepare(client, request) else None
+
+    cdef ReplicaSet _place_keys(self, Client client, Request* request):
+        return self._replica_set_of_keys(request) if client is None or self._name_keys(client, request) else None
+
+    cdef ReplicaSet place_pop(self, Client client, Request* request):
+        """Place a blocking request that `place` has left, if it can take something here now, and passes no other."""
+        cdef Keyspace keyspace = self.keyspace
+        cdef bint can_run = False
+        cdef Place place
+        cdef int at
+        if client.rights is not None or keyspace.table.source is not None or not self._is_within_limits(request):
             return None
-        return self._replica_set_of_keys(request)
+        if self.asked.find_keys(request) != BLOCKING:
+            return None
+        cdef ReplicaSet replica_set = self._place_keys(client, request)
+        if replica_set is None or replica_set is self.several or replica_set.is_away:
+            return None
+        for at in range(request.first, request.last + 1):
+            if keyspace.is_awaited(request.args[at], request.sizes[at]):
+                return None
+            self.ring.locate(request.args[at], request.sizes[at], &place)
+            can_run = can_run or can_take(keyspace, place.slot, request, at)
+        return replica_set if can_run else None
+
+    cdef bint _is_known_script(self, Client client, Request* request) except -1:
+        """Find the keys of an EVALSHA for which `prepare` would decide as it has just done."""
+        cdef int64_t count = 0
+        cdef int at
+        if client is not None and client.prefix is not None:
+            return False
+        if not parse_number(request.args[2], request.sizes[2], &count) or not 0 < count <= request.count - 3:
+            return False
+        for at in range(3, request.count):
+            if request.sizes[at] and request.args[at][0] == 0xFF:
+                return False
+        request.first, request.last, request.step = 3, 2 + count, 1
+        self.words = arguments_of(request)
+        return request.count + count <= ARGUMENTS_MAX and (self.words[1], client is None) in self.scripts
 
     cdef ReplicaSet place_items(self, Client client, Request* request):
         """Like `place`, for memcached's get of several keys."""
@@ -144,6 +186,8 @@ cdef class Placer:
             return 0
         self.asked = self.commands.by_name[name]
         request.command = <PyObject*>self.commands.by_name[spec.name]
+        if request.command == <PyObject*>self.commands.evalsha and self.keyspace.table.source is None:
+            self.scripts.add((self.words[1], client is None))
         for word in self.words + self.keys:
             request.args[at], request.sizes[at] = word, len(word)
             at += 1

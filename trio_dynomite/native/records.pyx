@@ -22,6 +22,7 @@ from cpython.ref cimport Py_DECREF, Py_INCREF
 from libc.stdint cimport INT64_MAX, INT64_MIN, int64_t, uint8_t, uint32_t, uint64_t
 from libc.string cimport memcmp, memcpy, memset
 
+from trio_dynomite.native.integers cimport halves_of_int, int_of_halves
 from trio_dynomite.data.stamp import MAJORITY, MINORITY
 
 from trio_dynomite.native.keys cimport HIDDEN_MARK, mark_size, weight_of
@@ -67,15 +68,16 @@ cdef Entry* _flushed = NULL
 
 cdef object stamp_as_int(uint64_t clock, uint32_t node):
     """Convert a timestamp to a Python integer."""
-    return (<object>clock << 32) | node
+    return int_of_halves(clock >> 32, clock << 32 | node)
 
 
 cdef Stamp stamp_from_int(object stamp):
     """Convert a Python integer to a timestamp. Raises OverflowError if it is too large."""
-    cdef Stamp result
-    result.clock = stamp >> 32
-    result.node = stamp & 0xFFFFFFFF
-    return result
+    cdef uint64_t high = 0, low = 0
+    halves_of_int(stamp, &high, &low)
+    if high >> 32:
+        raise OverflowError("a timestamp of more than 96 bits")
+    return Stamp(high << 32 | low >> 32, <uint32_t>low)
 
 
 cdef inline size_t _size_of_parts(uint8_t form) noexcept nogil:

@@ -4,7 +4,9 @@ from libc.stdint cimport int64_t, uint8_t, uint64_t
 
 from trio_dynomite.native.buffers cimport Buffer
 from trio_dynomite.native.clients cimport ReplicaSet
+from trio_dynomite.native.effects cimport Effects
 from trio_dynomite.native.eviction cimport Evictor
+from trio_dynomite.native.fields cimport Field
 from trio_dynomite.native.keyspace cimport Keyspace
 from trio_dynomite.native.placing cimport Placer
 from trio_dynomite.native.requests cimport Request
@@ -18,6 +20,7 @@ cdef class Runner:
     cdef ServerCache cache  # None unless the records are on a server
     cdef object executor, sender, notice, not_read
     cdef object host, clock  # those of the Python code
+    cdef Field last, now_ms  # of that clock
     cdef object event_letters  # those from which the keyspace has its classes of events
     cdef bint wants_events
     cdef bint is_in_transaction, has_held_time  # whether one runs, and whether the executor has had a part in it
@@ -37,9 +40,9 @@ cdef class Runner:
     cdef int run(self, ReplicaSet replica_set, Request* request, Buffer* out, int resp) except -1
     cdef int wake(self) except -1
     cdef int _run_transaction(self, ReplicaSet replica_set, Request* request, Buffer* out, int resp) except -1
-    cdef int _run_natively(
-        self, ReplicaSet replica_set, Command command, Request* request, Buffer* out, int resp
-    ) except -1
+    cdef int run_natively(self, Effects effects, Command command, Request* request, Buffer* out, int resp) except -1
+    cdef int _run_on_strings(self, Command command, Request* request, Buffer* out, int resp) except -1
+    cdef int _run_on_collection(self, Command command, Request* request, Buffer* out, int resp) except -1
     cdef int _run_for_each(self, Command command, Request* request, Buffer* out, int resp) except -1
     cdef bint _has_expiry_event(self, int slot, const uint8_t* key, size_t size) except -1
     cdef int _call(self, ReplicaSet replica_set, Command command, Request* request, Buffer* out, int resp) except -1

@@ -1,5 +1,5 @@
-"""Run a placed request on this node's copy: by its native function (`commands.pyx`), or else by its Python
-function. It never fails to run one.
+"""Run a placed request on this node's copy: by a native function (`commands.pyx`, `collections.pyx`), or else by its
+Python function. It never fails to run one.
 
 Native functions work on a copy of the node's clock. `to_python` gives the clock back before Python code runs, and
 `to_core` reads it again. So a row of requests of one kind costs no conversions.
@@ -11,7 +11,9 @@ from libc.stdint cimport int64_t, uint8_t, uint64_t
 from trio_dynomite.native.buffers cimport Buffer, Packed, add, add_array, add_integer
 from trio_dynomite.native.clients cimport ReplicaSet
 from trio_dynomite.native.commands cimport ALL, ARRAY, SUM
+from trio_dynomite.native.effects cimport Effects
 from trio_dynomite.native.eviction cimport Evictor
+from trio_dynomite.native.fields cimport assign, field_of, read
 from trio_dynomite.native.keyspace cimport EVICTED, EXPIRED, GENERIC, NEW, STRING, Keyspace
 from trio_dynomite.native.placing cimport Placer, open_transaction
 from trio_dynomite.native.records cimport IS_OBJECT, Entry, Stamp, stamp_as_int, stamp_from_int
@@ -32,6 +34,7 @@ cdef class Runner:
         self.notice, self.not_read = notice, not_read
         self.evictor = Evictor(placer, eviction, sender)
         self.host, self.clock = executor.keyspace, executor.keyspace.clock
+        self.last, self.now_ms, self.is_pythons = field_of(self.clock, "last"), field_of(self.clock, "now_ms"), True
         if isinstance(self.keyspace.table.source, ServerCache):
             self.cache = self.keyspace.table.source
 
@@ -50,13 +53,14 @@ cdef class Runner:
                 | EXPIRED * ("x" in letters) | EVICTED * ("e" in letters)
             )
         self.is_pythons, self.least_clock, self.has_news = True, 0, False
+        self.placer.scripts.clear()
         self.noticed = 0 if keyspace.written is None else len(keyspace.written)
         return 0
 
     cdef int leave(self) except -1:
         """Leave Python's clock with the newest timestamp, and at the time of its turn."""
         self.to_python()
-        self.clock.now_ms = self.began_ms
+        self.clock.now_ms, self.least_clock = self.began_ms, 0
         return 0
 
     cdef int to_python(self) except -1:
@@ -66,8 +70,8 @@ cdef class Runner:
         cdef Py_ssize_t at
         if not self.is_pythons:
             self.is_pythons = True
-            self.clock.last = stamp_as_int(max(keyspace.clock, self.least_clock), keyspace.node)
-            self.clock.now_ms = keyspace.now_ms
+            assign(self.last, stamp_as_int(max(keyspace.clock, self.least_clock), keyspace.node))
+            assign(self.now_ms, keyspace.now_ms)
         if events:
             keyspace.events, self.has_news = [], True
             for at in range(0, len(events), 2):
@@ -79,7 +83,7 @@ cdef class Runner:
         cdef Stamp last
         if self.is_pythons:
             self.is_pythons = False
-            last = stamp_from_int(self.clock.last)
+            last = stamp_from_int(read(self.last))
             self.keyspace.clock, self.keyspace.node = last.clock, last.node
         return 0
 
@@ -117,11 +121,9 @@ cdef class Runner:
             self._run_transaction(replica_set, request, out, resp)
         elif self.cache is not None:
             _run_on_server(self, replica_set, command, request, out, resp)
-        elif command.native == NULL:
-            self._call(replica_set, command, request, out, resp)
         elif self.keyspace.table.source is not None:
             _run_on_disk(self, replica_set, command, request, out, resp)
-        elif not self._run_natively(replica_set, command, request, out, resp):
+        elif not self.run_natively(replica_set.effects, command, request, out, resp):
             self._call(replica_set, command, request, out, resp)
         if command.writes and (request.last >= request.first + request.step or command.form == TRANSACTION):
             if replica_set.effects is not None:
@@ -165,30 +167,43 @@ cdef class Runner:
 
     # Native functions
 
-    cdef int _run_natively(
-        self, ReplicaSet replica_set, Command command, Request* request, Buffer* out, int resp
-    ) except -1:
+    cdef int run_natively(self, Effects effects, Command command, Request* request, Buffer* out, int resp) except -1:
         """Return 0 if the Python function must run the request. Then nothing has changed."""
         cdef Keyspace keyspace = self.keyspace
         cdef size_t before = out.size
         cdef uint64_t hits = keyspace.hits, misses = keyspace.misses
-        cdef int is_done
-        if request.count > command.native.most:
+        cdef bint may_use_collection = command.on_collection != NULL and not self.wants_events and self.cache is None
+        if command.native == NULL and not may_use_collection:
             return 0
         if command.writes:
-            if self._has_expiry_event(request.slot, request.args[1], request.sizes[1]):
-                return 0
             self.to_core()
-            keyspace.effects, keyspace.clock = replica_set.effects, max(keyspace.clock, self.least_clock)
-        if command.many == ARRAY or request.last >= request.first + request.step:
-            is_done = self._run_for_each(command, request, out, resp)
-        else:
-            is_done = command.native.run(keyspace, request.slot, request, out, resp)
+            keyspace.effects, keyspace.clock = effects, max(keyspace.clock, self.least_clock)
+        cdef int is_done = command.native != NULL and self._run_on_strings(command, request, out, resp)
+        if not is_done and may_use_collection:
+            is_done = self._run_on_collection(command, request, out, resp)
         if command.writes:
             keyspace.effects = None
         if not is_done:
             out.size, keyspace.hits, keyspace.misses = before, hits, misses
         return is_done
+
+    cdef int _run_on_strings(self, Command command, Request* request, Buffer* out, int resp) except -1:
+        if request.count > command.native.most:
+            return 0
+        if command.writes and self._has_expiry_event(request.slot, request.args[1], request.sizes[1]):
+            return 0
+        if command.many == ARRAY or request.last >= request.first + request.step:
+            return self._run_for_each(command, request, out, resp)
+        return command.native.run(self.keyspace, request.slot, request, out, resp)
+
+    cdef int _run_on_collection(self, Command command, Request* request, Buffer* out, int resp) except -1:
+        cdef Place place
+        if request.count > command.on_collection.most or self.keyspace.merger is None:
+            return 0
+        if request.last > request.first:
+            self.placer.ring.locate(request.args[request.first + 1], request.sizes[request.first + 1], &place)
+            self.keyspace.second_slot = place.slot
+        return command.on_collection.run(self.keyspace, request.slot, request, out, resp)
 
     cdef int _run_for_each(self, Command command, Request* request, Buffer* out, int resp) except -1:
         """Run a command for each of its keys, and join the replies."""
@@ -238,7 +253,7 @@ cdef class Runner:
     cdef int _call(self, ReplicaSet replica_set, Command command, Request* request, Buffer* out, int resp) except -1:
         """Let the executor run a command. In the frequent case, which has one key and no events, all that it
         would do is to set four fields."""
-        cdef list args = self.placer.words if command.form == IRREGULAR else arguments_of(request)
+        cdef list args = (self.placer.words if command.form == IRREGULAR else None) or arguments_of(request)
         cdef bytes reply
         host = self.host
         self.to_python()
@@ -257,19 +272,24 @@ cdef class Runner:
             if self.is_in_transaction:
                 self.executor.is_in_transaction = self.has_held_time = True
             reply = self.executor.execute(command.spec, args, resp, owner, owner.batch if command.writes else None)
-            self.has_news |= self.wants_events or command.form == IRREGULAR  # a script may publish
+            self.has_news |= self.wants_events or (command.form == IRREGULAR and _may_have_sent(self, command))
             self._follow_time()
         return add(out, <const char*>reply, len(reply))
+
+
+cdef bint _may_have_sent(Runner runner, Command command) except -1:
+    """A script may publish, but not by a native function."""
+    return command is not runner.placer.commands.evalsha or runner.host.scripts.calls.has_run
 
 
 cdef int _run_on_disk(
     Runner runner, ReplicaSet replica_set, Command command, Request* request, Buffer* out, int resp
 ) except -1:
-    """Run a command with a native function. A record that cannot be read fails only this request."""
+    """Run a command. A record that cannot be read fails only this request."""
     cdef size_t before = out.size
     cdef bytes reply
     try:
-        if runner._run_natively(replica_set, command, request, out, resp):
+        if runner.run_natively(replica_set.effects, command, request, out, resp):
             return 0
     except Exception as error:
         out.size, runner.keyspace.effects = before, None
@@ -293,7 +313,7 @@ cdef int _run_on_server(
         is_native = cache.table.held(place.slot, request.args[at], request.sizes[at]) != NULL
         at += request.step
     try:
-        if not (is_native and runner._run_natively(replica_set, command, request, out, resp)):
+        if not (is_native and runner.run_natively(replica_set.effects, command, request, out, resp)):
             runner._call(replica_set, command, request, out, resp)
             runner.has_news |= cache.has_others_changed()
     finally:

@@ -2,6 +2,7 @@
 
 from libc.stdint cimport uint8_t, uint16_t, uint64_t
 
+from trio_dynomite.native.collections cimport KeyFinder
 from trio_dynomite.native.commands cimport Many, Native
 from trio_dynomite.native.requests cimport Request
 
@@ -12,6 +13,7 @@ cdef enum:
 cdef enum Form:
     REGULAR  # its keys are in fixed places
     IRREGULAR  # Python finds its keys, and may give it another form
+    PING
     MULTI
     EXEC
     TRANSACTION  # a whole one, as nodes send it to each other
@@ -30,7 +32,9 @@ cdef class Command:
     cdef bint is_internal  # clients of Redis cannot send it
     cdef bint is_quick  # nodes of all versions take it in a group, if it has one key
     cdef Many many
-    cdef Native* native  # NULL: it has only its Python function
+    cdef Native* native  # its function for strings, which is never slow; or NULL
+    cdef Native* on_collection
+    cdef KeyFinder find_keys
     cdef int untimed  # the rest is for `tallies.pyx`
     cdef uint64_t calls
     cdef double usec
@@ -40,5 +44,5 @@ cdef class Commands:
     cdef list entries
     cdef dict by_name
     cdef uint16_t[PLACES] places  # by the hash of a name: its index in `entries`, plus 1
-    cdef Command multi, exec, transaction
+    cdef Command multi, exec, transaction, evalsha
     cdef Command find(self, Request* request)

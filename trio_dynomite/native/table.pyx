@@ -3,13 +3,14 @@
 cimport cython
 from libc.stdint cimport uint8_t
 
+from trio_dynomite.native.collections cimport key_finder_of, on_collection_of
 from trio_dynomite.native.commands cimport ALL, ARRAY, NEVER, SUM, native_of
 from trio_dynomite.native.requests cimport ARGUMENTS_MAX, Request
 
 cdef enum:
     NAME_MAX = 32
 
-_FORMS = {"multi": MULTI, "exec": EXEC, "\0transaction": TRANSACTION}
+_FORMS = {"ping": PING, "multi": MULTI, "exec": EXEC, "\0transaction": TRANSACTION}
 _MANY = {"SUM": SUM, "GATHER": ARRAY, "SCATTER": ALL}
 
 
@@ -27,7 +28,8 @@ cdef class Command:
         self.announces, self.write_kind = spec.announces, spec.write_kind
         self.runs_script = "scripting" in spec.categories
         self.many = _MANY.get(spec.routing.name, NEVER)
-        self.native = native_of(self.name)
+        self.native, self.on_collection = native_of(self.name), on_collection_of(self.name)
+        self.find_keys = key_finder_of(self.name)
         self.is_internal, self.is_quick = is_internal, is_quick or (self.native != NULL and not is_internal)
 
 
@@ -50,7 +52,7 @@ cdef class Commands:
                     at = (at + 1) % PLACES
                 self.places[at] = number + 1
         self.multi, self.exec = self.by_name["multi"], self.by_name["exec"]
-        self.transaction = self.by_name["\0transaction"]
+        self.transaction, self.evalsha = self.by_name["\0transaction"], self.by_name["evalsha"]
 
     cdef Command find(self, Request* request):
         """Return the command of a request; None if there is none, or if the number of arguments is wrong."""

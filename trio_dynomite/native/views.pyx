@@ -1,12 +1,12 @@
 """Collections and long strings as commands see them (`commands/keyspace.py`), for the usual cases.
 
-A write gets a timestamp, is merged as on a replica (`merging.pyx`), and adds its effect. In every other case,
+A write encodes its effect, which is merged as on a replica (`merging.pyx`). In every other case,
 nothing changes here, and the Python method of the same name runs (`storage/keyspace.py`, `views.py`,
 `sequences.py`). Both work on the same fields of the keyspace, so they can take turns within a command.
 """
 
 cimport cython
-from libc.math cimport INFINITY, fabs, floor, isnan, nextafter
+from libc.math cimport INFINITY, floor, isnan, nextafter
 from libc.stdint cimport int64_t, uint8_t
 
 from itertools import islice
@@ -14,35 +14,30 @@ from itertools import islice
 import msgspec
 
 from trio_dynomite.commands.keyspace import PAGE
-from trio_dynomite.data.elements import elements_of as changed_by
 from trio_dynomite.data.sequence import LIST
-from trio_dynomite.data.stamp import TICK
-from trio_dynomite.data.stream import StreamBody
 from trio_dynomite.native.body import Pin
 
 from trio_dynomite.native.body cimport (
-    HASH, SET, SORTED_SET, Body, Walk, count_below, due_ms, find_live, is_large, live_count, next_cell, walk_from,
+    HASH, SET, SORTED_SET, Body, Walk, count_below, due_ms, find_live, is_large, live_count, next_cell,
+    prefetch_packed, walk_from,
 )
-from trio_dynomite.native.buffers cimport Buffer, add, add_array, add_bulk, as_bytes, pack_signed, release
-from trio_dynomite.native.cell cimport (
-    NOTHING, Cell, Tally, is_before, is_same, packed_stamp, plain_value, score_at, tally_of,
-)
+from trio_dynomite.native.buffers cimport Buffer, Packed, add, add_array, add_bulk, as_bytes, pack_signed, release
+from trio_dynomite.native.cell cimport NOTHING, Cell, is_exact, packed_stamp, plain_value, score_at
 from trio_dynomite.native.cells cimport elements_of, integer_in, is_native, text_in, texts_from
 from trio_dynomite.native.effects cimport Effects
 from trio_dynomite.native.fields cimport Field, assign, field_of, is_none, read
 from trio_dynomite.native.keyspace cimport is_live, is_plain, splice
-from trio_dynomite.native.merging cimport CELLS, EXPIRE, GONE, PATCH, PUT, TALLY, WHOLE, Merger, Site, is_collection
-from trio_dynomite.native.records cimport Entry, Stamp, date_of, prefetch, stamp_from_int, value_of
+from trio_dynomite.native.merging cimport (
+    A_LIST, A_STREAM, CELLS, EXPIRE, FOREIGN, GONE, ONLY_COPY, PATCH, PRIMARY, PUT, TALLY, WHOLE, Effect, Merger, Site,
+    record_at, type_of,
+)
+from trio_dynomite.native.records cimport Entry, Stamp, date_of, prefetch, stamp_as_int, stamp_from_int, value_of
 from trio_dynomite.native.sequence cimport Sequence, elements_between, length
 from trio_dynomite.native.usage cimport Usage
 from trio_dynomite.native.varints cimport Text, bytes_of, text_at, text_of
 
 cdef extern from *:
     bint add_overflows "__builtin_add_overflow"(int64_t a, int64_t b, int64_t* sum) noexcept nogil
-
-cdef enum:  # after the types of cells
-    A_LIST = 3
-    A_STREAM = 4
 
 cdef enum:
     REPLY_KEPT = 1 << 16  # a longer buffer is freed after its use
@@ -52,16 +47,9 @@ cdef enum:
     AHEAD = 8  # cells that are fetched into the processor's cache before they are read
 
 cdef object _encode = msgspec.msgpack.Encoder().encode
-cdef object _tick = TICK
+cdef object _decode = msgspec.msgpack.Decoder().decode
 cdef tuple _KINDS = ("hash", "set", "zset", LIST, "stream")
 cdef object _UNUSUAL = object()
-
-
-cdef inline void _prefetch_packed(Body body) noexcept:
-    """Load the first packed cells together; a search would wait for each line of the cache in turn."""
-    cdef size_t at
-    for at in range(0, min(body.packed_size, 2048), 64):
-        prefetch(body.packed + at)
 
 
 def _pinned_pages(Body body, pin, bint reverse):
@@ -92,9 +80,6 @@ cdef class Access:
     cdef tuple views
     cdef dict slots  # of recent keys that the core has not located, such as those of scripts
     cdef Field key, slot, looked, hits, misses, effects, replaced, accesses, origin, last, now_ms
-    cdef object stamp  # the next timestamp after `before`
-    cdef object before
-    cdef Stamp parts  # of `stamp`
     cdef Buffer reply
 
     def __init__(self, Merger merger not None, host, python, views, not_read) -> None:
@@ -113,32 +98,37 @@ cdef class Access:
 
     # Timestamps and effects
 
-    cdef object next_stamp(self):
+    cdef Stamp next_stamp(self) except *:
         """Return the clock's next timestamp without taking it."""
-        if read(self.last) is self.stamp:
-            self.parts.clock += 1
-            self.before, self.stamp = self.stamp, self.stamp + _tick
-        elif read(self.last) is not self.before:
-            self.parts = stamp_from_int(read(self.last) + _tick)
-            self.before, self.stamp = read(self.last), read(self.last) + _tick
-        return self.stamp
+        cdef Stamp last = stamp_from_int(read(self.last))
+        return Stamp(last.clock + 1, last.node)
 
-    cdef object take_stamp(self):
-        assign(self.last, self.next_stamp())
-        return self.stamp
-
-    cdef int add_effect(self, int kind, int slot, bytes key, object payload, object expires_ms) except -1:
-        """Add an effect with the timestamp that was taken last."""
+    cdef int wrote(self, int kind, int slot, bytes key, bytes payload, int64_t expires_ms) except -1:
+        """Take the next timestamp, and add its effect."""
+        cdef Stamp stamp = self.next_stamp()
+        assign(self.last, stamp_as_int(stamp.clock, stamp.node))
+        if not is_none(self.merger.written):
+            read(self.merger.written).append(key)
         effects = read(self.effects)
-        cdef bytes packed
         if type(effects) is Effects:
-            packed = _encode(payload)
-            (<Effects>effects).head(kind, slot, key, len(key), self.parts.clock)
-            add(&(<Effects>effects).buffer, <char*>packed, len(packed))
+            (<Effects>effects).head(kind, slot, key, len(key), stamp.clock)
+            add(&(<Effects>effects).buffer, <char*>payload, len(payload))
             pack_signed(&(<Effects>effects).buffer, expires_ms)
         elif effects is not None:
-            effects.extend((kind, slot, key, self.parts.clock, payload, expires_ms))
+            effects.extend((kind, slot, key, stamp.clock, _decode(payload), expires_ms))
         return 0
+
+    cdef bint write(self, Site site, bytes key, int kind, bytes payload, int64_t expires_ms) except -1:
+        """Merge an effect, and send it. Return False if Python must write."""
+        cdef Text text = text_of(payload)
+        cdef Effect effect = Effect(
+            kind, self.next_stamp(), Packed(text.data, text.data + text.size), expires_ms,
+            ONLY_COPY if is_none(self.effects) else PRIMARY,
+        )
+        if not self.merger.merge(site, &effect, None if is_none(self.replaced) else read(self.replaced).get(key)):
+            return False
+        self.wrote(kind, site.slot, key, payload, expires_ms)
+        return True
 
     # Lookups
 
@@ -150,14 +140,14 @@ cdef class Access:
                 self.slots.clear()
             if len(key) <= KEY_SIZE_KEPT:
                 self.slots[key] = slot
-        return self.merger.site_of(slot, key)
+        return self.merger.site_of(slot, text_of(key))
 
     cdef inline bint has_expired(self, tuple record) except -1:
         return record[3] and 0 < record[3] <= read(self.now_ms)
 
     cdef object _live(self, Site site):
         """Return the record of a live collection, None if the key is absent, and otherwise `_UNUSUAL`."""
-        cdef tuple record = self.merger.record_at(site)
+        cdef tuple record = record_at(site)
         if record is None:
             return _UNUSUAL if is_live(site.entry, read(self.now_ms)) else None
         prefetch(<void*>record[4])
@@ -165,7 +155,7 @@ cdef class Access:
         if record[1] is None or self.has_expired(record):
             return None
         if not is_native(record[4]):
-            return record if is_collection(record) else _UNUSUAL
+            return _UNUSUAL if type_of(record[4]) == FOREIGN else record
         return _UNUSUAL if due_ms(<Body>record[4]) and due_ms(<Body>record[4]) <= read(self.now_ms) else record
 
     cdef int _count(self, bytes key, bint is_there) except -1:
@@ -185,14 +175,10 @@ cdef class Access:
             return False
         if record is not None:
             body = (<tuple>record)[4]
-            if is_native(body):
-                if (<Body>body).type != type_:
-                    return False
-                _prefetch_packed(<Body>body)
-            elif type_ != (A_STREAM if type(body) is StreamBody else A_LIST):
+            if type_of(body) != type_:
                 return False
-            elif type_ == A_LIST and type(body.items) is not Sequence:
-                return False
+            if type_ < A_LIST:
+                prefetch_packed(<Body>body)
             view.body = body
             if not is_none(self.accesses):
                 (<Usage?>read(self.accesses)).was_read(site.entry, read(self.now_ms))
@@ -259,15 +245,12 @@ cdef class Access:
         cdef bytes piece = operation[-1]
         cdef size_t offset = site.entry.value_size if operation[0] == b"append" else operation[1]
         parent, expires_ms = packed_stamp(Stamp(site.entry.clock, site.entry.node)), date_of(site.entry).expires_ms
-        self.take_stamp()
         cdef Entry* entry = splice(
-            self.merger.table, site.slot, key, len(key), site.entry, self.parts, offset, piece, len(piece)
+            self.merger.table, site.slot, key, len(key), site.entry, self.next_stamp(), offset, piece, len(piece)
         )
         if not is_none(self.merger.usage):
             (<Usage?>read(self.merger.usage)).wrote(site.slot, entry, read(self.now_ms))
-        if not is_none(self.merger.written):
-            read(self.merger.written).append(key)
-        self.add_effect(PATCH, site.slot, key, [parent, *operation], expires_ms)
+        self.wrote(PATCH, site.slot, key, _encode([parent, *operation]), expires_ms)
 
     # Writes of whole keys
 
@@ -276,9 +259,8 @@ cdef class Access:
         record = self._live(site)
         if record is None or record is _UNUSUAL or (expires_ms and expires_ms <= read(self.now_ms)):
             self.python.expire(self.host, key, expires_ms)
-            return
-        self.merger.expire(site, key, self.take_stamp(), expires_ms)
-        self.add_effect(EXPIRE, site.slot, key, None, expires_ms)
+        else:
+            self.write(site, key, EXPIRE, _encode(None), expires_ms)
 
     def delete(self, bytes key not None) -> bool:
         return self.delete_at(self._site_of(key), key)
@@ -287,10 +269,7 @@ cdef class Access:
         record = self._live(site)
         if record is None or record is _UNUSUAL:
             return self.python.delete(self.host, key)
-        self.take_stamp()
-        self.merger.delete(site, key, self.parts)
-        self.add_effect(PUT, site.slot, key, None, 0)
-        return True
+        return self.write(site, key, PUT, _encode(None), 0)
 
 
 @cython.no_gc
@@ -304,7 +283,7 @@ cdef class View:
     cdef int slot, type
 
     cdef Site site(self) except *:
-        return self.access.merger.site_of(self.slot, self.key)
+        return self.access.merger.site_of(self.slot, text_of(self.key))
 
     cdef object python(self):
         """Return Python's view of the same, for reading."""
@@ -322,19 +301,11 @@ cdef class View:
         """Change an existing list or stream."""
         cdef Access access = self.access
         cdef Site site = self.site()
-        cdef tuple old = access.merger.record_at(site)
+        cdef tuple old = record_at(site)
         if old is None or old[4] is not self.body:
             raise RuntimeError("a view was used after its key had been replaced")
-        if not is_none(access.replaced):
-            read(access.replaced)[self.key].before_operation(self.body, operation)
-        stamp, rollback_log = access.take_stamp(), access.merger.store.rollback_log
-        inverse = rollback_log.before(self.key, self.body, operation) if rollback_log.is_on else None
-        result = access.merger.patch(site, self.key, stamp, operation, not is_none(access.effects))
-        if inverse is not None:
-            rollback_log.after(self.key, old[0], stamp, inverse, operation, result)
-        if not is_none(access.effects):
-            access.add_effect(PATCH, self.slot, self.key, [packed_stamp(stamp_from_int(old[0])), *operation], old[3])
-        return result
+        access.write(site, self.key, PATCH, _encode([packed_stamp(stamp_from_int(old[0])), *operation]), old[3])
+        return access.merger.result
 
 
 @cython.final
@@ -375,28 +346,23 @@ cdef class CellsView(View):
 
     cdef Body writable(self, Site site):
         """Return the body for the next write; None if the record must be reset first, or is unusual."""
-        cdef tuple record = self.access.merger.record_at(site)
+        cdef tuple record = record_at(site)
         if record is not None and self.access.has_expired(record):
             return None
         return self.access.merger.writable(site, self.type, self.access.next_stamp())
 
-    cdef bint write(self, Site site, Body body, int kind, list payload) except -1:
-        """Merge an effect into a `writable` body, and send it. Return False if Python must write."""
-        cdef Access access = self.access
-        if body is None:
+    cdef bint write(self, Site site, int kind, bytes payload) except -1:
+        """Merge an effect on cells, and send it. Return False if Python must write."""
+        cdef tuple record = record_at(site)
+        if record is not None and self.access.has_expired(record):
             return False
-        if not is_none(access.replaced):
-            read(access.replaced)[self.key].before_cells(body, changed_by(kind, payload))
-        if not access.merger.merge_cells(site, self.key, body, kind, access.parts, payload):
+        if not self.access.write(site, self.key, kind, payload, 0):
             return False
-        access.take_stamp()
-        access.add_effect(kind, self.slot, self.key, payload, 0)
-        self.body = body
+        self.body = (record or record_at(self.site()))[4]
         return True
 
     cdef bint put_cells(self, int kind, list payload) except -1:
-        cdef Site site = self.site()
-        return self.write(site, self.writable(site), kind, payload)
+        return self.write(self.site(), kind, _encode(payload))
 
     cdef list paired(self, object pairs):
         cdef list payload = [_KINDS[self.type]]
@@ -405,23 +371,13 @@ cdef class CellsView(View):
             payload.append(value)
         return payload
 
-    cdef bint tally(self, Site site, Body body, Cell* cell, bytes element, int64_t delta) except -1:
+    cdef bint tally(self, Site site, Cell* cell, int64_t delta) except -1:
         """Add to this node's count of a cell. Return False if Python must."""
-        cdef Stamp origin = stamp_from_int(read(self.access.origin))
-        cdef Tally mine = Tally(0, 0, 0, 0), one
-        cdef size_t at
-        cdef Merger merger = self.access.merger
-        if cell.type == NOTHING:
-            if merger.store.may_lack_horizons or is_before(cell.stamp, merger.table.absent_at[self.slot]):
-                return False  # see `Store.may_count_on`
-        for at in range(cell.tally_count):
-            one = tally_of(cell, at)
-            if is_same(Stamp(one.clock, one.node), origin):
-                mine = one
-        if add_overflows(mine.total, delta, &mine.total) or add_overflows(mine.sequence, 1, &mine.sequence):
+        cdef Access access = self.access
+        cdef Stamp origin = stamp_from_int(read(access.origin))
+        if not access.merger.pack_tally(&access.reply, site, self.type, cell, origin, delta):
             return False
-        stamps = packed_stamp(cell.stamp), packed_stamp(origin)
-        return self.write(site, body, TALLY, [_KINDS[self.type], element, *stamps, mine.sequence, mine.total])
+        return self.write(site, TALLY, as_bytes(&access.reply))
 
     def remove(self, elements) -> int:
         cdef list payload = [_KINDS[self.type]]
@@ -515,9 +471,9 @@ cdef class HashView(CellsView):
         cdef int64_t number = 0
         cdef Cell cell
         if body is not None:
-            self.access.merger.cell_to_count(site, body, field, &cell)
+            self.access.merger.cell_to_count(site, body, text_of(field), &cell)
             if (cell.type == NOTHING or integer_in(&cell, &number)) and not add_overflows(number, delta, &number):
-                if self.tally(site, body, &cell, field, delta):
+                if self.tally(site, &cell, delta):
                     return number
         return self.written_by_python("count", (field, delta))
 
@@ -545,11 +501,6 @@ cdef class SetView(CellsView):
         return self.count_live() - before
 
 
-cdef inline bint _is_exact(double number) noexcept:
-    """Whether sums with it do not depend on their order."""
-    return fabs(number) < 9007199254740992.0 and number == floor(number)
-
-
 @cython.final
 @cython.no_gc
 cdef class SortedSetView(CellsView):
@@ -575,13 +526,13 @@ cdef class SortedSetView(CellsView):
         cdef Cell cell
         cdef uint8_t* data
         if body is not None:
-            data = self.access.merger.cell_to_count(site, body, member, &cell).data
+            data = self.access.merger.cell_to_count(site, body, text_of(member), &cell).data
             if cell.type != NOTHING:
                 old += score_at(data)
-            if _is_exact(old) and _is_exact(delta) and _is_exact(old + delta) and cell.score == floor(cell.score):
-                if self.tally(site, body, &cell, member, <int64_t>delta):
+            if is_exact(old) and is_exact(delta) and is_exact(old + delta) and cell.score == floor(cell.score):
+                if self.tally(site, &cell, <int64_t>delta):
                     return old + delta
-            elif not isnan(old + delta) and self.write(site, body, CELLS, [_KINDS[SORTED_SET], member, old + delta]):
+            elif not isnan(old + delta) and self.put_cells(CELLS, [_KINDS[SORTED_SET], member, old + delta]):
                 return old + delta
         return self.written_by_python("increment", (member, delta))
 
@@ -647,31 +598,24 @@ cdef class ListView(View):
         return self.body.items.find(element, min(most, size) or size, backwards, within or size) if size else []
 
     def push(self, values, *, bint left) -> None:
-        cdef Access access = self.access
         cdef list elements = list(values)
         if self.body is not None:
             self.patch([b"push", <int>left, elements])
             return
-        cdef Site site = self.site()
-        if not access.merger.is_free(site, access.next_stamp()):
-            self.python().push(values, left=left)
-            self.body = access.merger.record_at(self.site())[4]
-            return
         if left:
             elements.reverse()
-        self.body = access.merger.make_list(site, self.key, access.take_stamp(), elements)
-        if not is_none(access.effects):
-            access.add_effect(WHOLE, self.slot, self.key, [LIST, elements], 0)
+        if not self.access.write(self.site(), self.key, WHOLE, _encode([LIST, elements]), 0):
+            self.python().push(values, left=left)
+        self.body = record_at(self.site())[4]
 
     def pop(self, count, *, bint left) -> list:
         cdef Py_ssize_t size = len(self.items())
+        cdef list taken = self.slice(0, count) if left else self.slice(max(size - count, 0), size)[::-1]
         if count < size:
-            return self.patch([b"pop", <int>left, count])
-        cdef list everything = elements_between(<Sequence?>self.body.items, 0, size) if size else []
-        if not left:
-            everything.reverse()
-        self.drop()
-        return everything
+            self.patch([b"pop", <int>left, count])
+        else:
+            self.drop()
+        return taken
 
     def set(self, index, value) -> None:
         self.patch([b"set", index, value])
@@ -704,8 +648,6 @@ cdef class StreamView(View):
     """The stream at one key."""
 
     def pages(self, start, end, most, *, reverse) -> tuple:
-        if isinstance(self.body.entries, dict):  # of another node, for one command
-            return self.python().pages(start, end, most, reverse=reverse)
         entries = self.body.entries.copy()
         ids = entries.irange(start, end, (True, True), reverse)
         count = min(len(ids), most or len(ids))

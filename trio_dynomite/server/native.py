@@ -377,6 +377,7 @@ def native_server(server: Server) -> NativeServer | None:
     from trio_dynomite.native.core import Core  # compiled, or not
     from trio_dynomite.native.placing import Placer
     from trio_dynomite.native.running import Runner
+    from trio_dynomite.native.script_calls import ScriptCalls
     from trio_dynomite.native.tallies import Tallies
 
     store.count_as(coordinator.keyspace.origin)
@@ -390,6 +391,13 @@ def native_server(server: Server) -> NativeServer | None:
         NOT_READ,
     )
     core = Core(runner, Tallies(perf_counter_ns), coordinator.turn, partial(_log_slow, server), failure_of)
+    script_calls = ScriptCalls(runner, core.tallies, server.scripts.calls)
+
+    def begin_script(keyspace: object, may_write: bool) -> object:
+        is_observed = server.modes & MONITORED or server.tracking.follows_scripts
+        return None if is_observed else script_calls.begin(keyspace, may_write)
+
+    server.scripts.native_calls = begin_script
     core.script_announces = partial(of_script, coordinator.router)
     core.read_chance = (
         0.0 if coordinator.router.read_repair is None else coordinator.router.read_repair.chance

@@ -226,6 +226,11 @@ class TrackingTable:
         while 0 < self.max_keys < len(self.readers):
             self._invalidate(next(iter(self.readers)), 0)
 
+    @property
+    def follows_scripts(self) -> bool:
+        """Whether `script_runs` must be called."""
+        return self._script_of is not None or bool(self._late_scripts)
+
     def script_runs(self, spec: CommandSpec, args: list[bytes]) -> None:
         """Note a command that a script runs on this node."""
         if self._script_of is not None:

@@ -24,7 +24,7 @@ class InCore(Store):
     """The native core's view of the store."""
     _table: "Table" = field(init=False)
     _merge_other: Callable[..., bool] = field(init=False)
-    """Merges an effect that is not on strings, as `_apply` does."""
+    """Merges an effect that the core cannot, as `_apply` does."""
 
     def _make_table(self) -> None:
         """Make the table, which also has the figures of the slots."""
@@ -89,7 +89,7 @@ class BodiesInCore(InCore):
 
         super()._make_table()
         self.merger = Merger(self._table, self, self._bodies, super()._apply)
-        self._merge_other = self.merger.apply
+        self.strings.merger, self._merge_other = self.merger, super()._apply
 
     def _apply(self, slot: int, kind: int, key: bytes, stamp: int, payload: Any, expires_ms: int) -> bool:
         return self.merger.apply(slot, kind, key, stamp, payload, expires_ms)

@@ -25,6 +25,7 @@ from trio_dynomite.data.effect import (
     Flat,
     pack_record,
 )
+from trio_dynomite.data.inverses import Replaced
 from trio_dynomite.data.opaque import OpaqueBody
 from trio_dynomite.data.record import (
     COUNTS,
@@ -55,7 +56,6 @@ from trio_dynomite.data.stamp import CLOCKS_MS, NODE_BITS, TICK, HybridClock, ex
 from trio_dynomite.errors import CommandError
 from trio_dynomite.storage.copies import copied
 from trio_dynomite.storage.expiry import FIELDS_A_SLICE, expire_key, strip
-from trio_dynomite.storage.inverses import Replaced
 from trio_dynomite.storage.reads import NOT_READ, Reads
 from trio_dynomite.storage.sequences import ListView, StreamView
 from trio_dynomite.storage.sizes import size_of

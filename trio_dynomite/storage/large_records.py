@@ -6,7 +6,7 @@ many times faster than encoding them. Cells need no copy if the caller gives up 
 
 from collections.abc import Callable, Generator, Iterator
 from itertools import islice
-from typing import Any, cast
+from typing import Any
 
 import msgspec
 
@@ -17,7 +17,6 @@ from trio_dynomite.data.record import COUNTS, Record
 from trio_dynomite.data.sequence import LIST, ListBody
 from trio_dynomite.data.stamp import pack
 from trio_dynomite.data.stream import StreamBody
-from trio_dynomite.data.stream_groups import Pending
 from trio_dynomite.storage.codec import encode_record
 
 A_STEP = 500
@@ -67,8 +66,7 @@ def _of_stream(body: StreamBody) -> list[_Section]:
     ]
     for name, group in sorted(body.groups.items()):
         *head, _, consumers = group.pack_with(None)
-        states = cast("dict[int, Pending]", group.pending)  # its own order takes much longer
-        pending = zip(list(dict.keys(states)), list(dict.values(states)), strict=True)
+        pending = _copy_of_pending(group.pending)
         sections += (
             _encode([name, [*head, _HOLE, _HOLE]])[:-2],
             _pages([encode(number), *state] for number, state in pending),
@@ -107,3 +105,9 @@ def _cells(body: Cells) -> Iterator[list[Any]]:
     while cursor != 0:
         cursor, cells = body.cells.page(cursor or 0, A_STEP)
         yield body.pack([element for element, _ in cells])[2]
+
+
+def _copy_of_pending(states: Any) -> Any:
+    if isinstance(states, dict):  # its own order takes much longer
+        return zip(list(dict.keys(states)), list(dict.values(states)), strict=True)
+    return states.copy().items()

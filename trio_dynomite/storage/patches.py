@@ -47,36 +47,38 @@ class Patches:
     """The memory that they take."""
     is_on_disk: bool = False
     """Whether weighing a value reads from a disk, which is too slow for each write of a small one."""
-    _trails: OrderedDict[bytes, Trail] = field(factory=OrderedDict)
+    trails: OrderedDict[bytes, Trail] = field(factory=OrderedDict)
     """By key; that with the oldest write first."""
 
     def __contains__(self, key: bytes) -> bool:
-        return key in self._trails
+        return key in self.trails
 
     def add(self, key: bytes, parent: int, record: Record, operation: Sequence[Any]) -> None:
         """Keep the operation that has made `record` from the version `parent`, if the value is large."""
-        trail = self._trails.get(key)
-        if trail is None and len(record[COUNTS]) < _ELEMENTS_MIN:
-            return
-        stamp = record[STAMP]
-        patch = pack(parent) + encode_body((pack(stamp), record[EXPIRES], operation))
+        if key in self.trails or len(record[COUNTS]) >= _ELEMENTS_MIN:
+            patch = pack(parent) + encode_body((pack(record[STAMP]), record[EXPIRES], operation))
+            self.add_encoded(key, parent, record, patch)
+
+    def add_encoded(self, key: bytes, parent: int, record: Record, patch: bytes) -> None:
+        """The same for an operation as a trail has it."""
+        trail = self.trails.get(key)
         size = len(patch) + _PATCH_BYTES
         if trail is None or trail.last != parent:
             self._drop(key)
             estimate = len(record[COUNTS]) * len(patch)
             if estimate < LARGE_BYTES and (self.is_on_disk or weight(key, record) < LARGE_BYTES):
                 return
-            trail = self._trails[key] = Trail(size=_TRAIL_BYTES + len(key))
+            trail = self.trails[key] = Trail(size=_TRAIL_BYTES + len(key))
             self.size += trail.size
-        self._trails.move_to_end(key)
+        self.trails.move_to_end(key)
         trail.patches.append(patch)
-        trail.last = stamp
+        trail.last = record[STAMP]
         trail.size += size
         self.size += size
         if trail.size > trail.size_max:
             self._shorten(key, trail, record)
         while self.size > NODE_BYTES:
-            self._drop(next(iter(self._trails)))
+            self._drop(next(iter(self.trails)))
 
     def _shorten(self, key: bytes, trail: Trail, record: Record) -> None:
         """Drop the oldest patches, if the trail is longer than it is worth for this value."""
@@ -92,7 +94,7 @@ class Patches:
 
     def undo(self, key: bytes, stamp: int) -> None:
         """Drop the patches after this version, so that the earlier ones still lead to the record."""
-        trail = self._trails.get(key)
+        trail = self.trails.get(key)
         while trail is not None and trail.patches and trail.last > stamp:
             patch = trail.patches.pop()
             trail.last = unpack(patch[:STAMP_BYTES])
@@ -100,12 +102,12 @@ class Patches:
             self.size -= len(patch) + _PATCH_BYTES
 
     def _drop(self, key: bytes) -> None:
-        trail = self._trails.pop(key, None)
+        trail = self.trails.pop(key, None)
         self.size -= 0 if trail is None else trail.size
 
     def between(self, key: bytes, first: int, last: int, count_max: int) -> list[bytes]:
         """Return the first patches that lead from the version `first` to `last`; none if some are missing."""
-        trail, start = self._trails.get(key), pack(first)
+        trail, start = self.trails.get(key), pack(first)
         if trail is None or trail.last != last:
             return []
         return list(islice(dropwhile(lambda patch: not patch.startswith(start), trail.patches), count_max))

@@ -22,9 +22,9 @@ from typing import Any, TypeAlias
 from attrs import define, field
 
 from trio_dynomite.data.databases import is_hidden
+from trio_dynomite.data.inverses import Operations, inverse_of, inverse_of_add, removes_more_than
 from trio_dynomite.data.stamp import NODE_BITS, pack, unpack
 from trio_dynomite.protocol.frames import decode_body, encode_body
-from trio_dynomite.storage.inverses import Operations, inverse_of, inverse_of_add, removes_more_than
 from trio_dynomite.storage.patches import Patches
 
 Step: TypeAlias = tuple[int, int, Operations]
@@ -47,9 +47,13 @@ class RollbackLog:
     steps: dict[bytes, list[Step]] = field(factory=dict)
     """By key, in order."""
 
+    def wants(self, key: bytes, body: Any) -> bool:
+        """Whether the operations on this value are worth their inverses."""
+        return key in self.steps or ((key in self.patches or len(body) >= _LONG) and not is_hidden(key))
+
     def before(self, key: bytes, body: Any, operation: Sequence[Any]) -> Operations | None:
         """Return the inverse of the next operation, for `after`; None if none is kept."""
-        if key not in self.steps and (not (key in self.patches or len(body) >= _LONG) or is_hidden(key)):
+        if not self.wants(key, body):
             return None
         name = operation[0]
         if name == b"pop":  # its result saves reading the elements twice

@@ -15,9 +15,9 @@ from attrs import define, field
 
 from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.effect import cut
+from trio_dynomite.data.inverses import Replaced
 from trio_dynomite.data.merge import refresh_value
 from trio_dynomite.data.record import COUNTS
-from trio_dynomite.storage.inverses import Replaced
 from trio_dynomite.storage.keyspace import StoreKeyspace
 
 _KEYS_A_LOOK = 2000

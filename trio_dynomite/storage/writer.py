@@ -4,9 +4,9 @@ from typing import Any, Protocol
 
 from trio_dynomite.commands.keyspace import Chance
 from trio_dynomite.data.effect import Flat
+from trio_dynomite.data.inverses import Replaced
 from trio_dynomite.data.record import Record
 from trio_dynomite.data.stamp import HybridClock
-from trio_dynomite.storage.inverses import Replaced
 from trio_dynomite.storage.store import Store
 
 

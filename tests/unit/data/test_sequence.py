@@ -2,10 +2,10 @@
 
 from itertools import combinations
 
+from trio_dynomite.data.inverses import Replaced
 from trio_dynomite.data.record import with_body
 from trio_dynomite.data.sequence import ListBody
 from trio_dynomite.data.sized import SizedSequence
-from trio_dynomite.storage.inverses import Replaced
 
 
 class NeverCleared(SizedSequence):

@@ -3,10 +3,10 @@
 import pytest
 
 from trio_dynomite.data.entry_id import encode
+from trio_dynomite.data.inverses import take_back
 from trio_dynomite.data.sequence import ListBody
 from trio_dynomite.data.stamp import TICK
 from trio_dynomite.data.stream import StreamBody
-from trio_dynomite.storage.inverses import take_back
 from trio_dynomite.storage.patches import Patches
 from trio_dynomite.storage.rollback_log import RollbackLog
 

@@ -26,13 +26,13 @@ from attrs import define, field
 
 from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.effect import pack_record, unpack_record
+from trio_dynomite.data.inverses import take_back
 from trio_dynomite.data.merge import merge
 from trio_dynomite.data.ranges import ROOT, Range, RangeReader, branches_of
 from trio_dynomite.data.record import ABSENT, COUNTS, STAMP, VALUE, Record, has_body, made, newest, shell
 from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.protocol.frames import PAGE_BYTES
 from trio_dynomite.protocol.messages import Delta, Lack
-from trio_dynomite.storage.inverses import take_back
 from trio_dynomite.storage.patches import effects_of, stamp_of
 from trio_dynomite.storage.rollback_log import Step
 from trio_dynomite.storage.sizes import is_divisible, weight_of_any

@@ -80,11 +80,14 @@ class Calls:
     """That of the running script."""
     has_stopped: bool = False
     """Whether it has stopped the script."""
+    has_run: bool = False
+    """Whether the last script has had a command that the native core did not run."""
     _simple: dict[bytes, CommandSpec] = field(factory=dict, init=False)
     """The commands with one key that scripts have run, by their names in upper case."""
 
     def declare(self, keys: list[bytes]) -> None:
         """Begin a script with these keys. It was routed by them, so they are here."""
+        self.has_run = False
         if keys and not self.database and max(keys) < MARK and self.checks_only_keys():
             self.reached.update(keys)
 
@@ -101,6 +104,7 @@ class Calls:
         """Return the encoded reply to a command of a script, including errors.
 
         `will_write` is None for a script that may only read."""
+        self.has_run = True
         try:
             spec = self._simple.get(args[0].upper())
             if (

@@ -113,6 +113,8 @@ class ScriptHost:
     """Called with the keyspace before a script runs; returns what can undo its writes."""
     make_bridge: MakeBridge | None = None
     """Gives machines the C functions of the native core."""
+    native_calls: Callable[[Any, bool], object] = _nothing
+    """Takes a script's keyspace and whether it may write. Returns what `Machine.run` takes by this name."""
     shared: Shared = field(init=False, factory=Shared)
     scripts: Scripts = field(init=False)
     libraries: Libraries = field(init=False)
@@ -316,9 +318,10 @@ class ScriptHost:
 
         is_stopped, database = True, self.calls.database
         self.calls.must_stop, self.calls.has_stopped, self.must_stop = self.must_stop, False, None
+        native_calls = None if self.calls.must_stop else self.native_calls(ks, not readonly)
         self.is_running = True
         try:
-            reply = machine.run(name, count, args[3:], ks.resp, self.time_max_s, call)
+            reply = machine.run(name, count, args[3:], ks.resp, self.time_max_s, call, native_calls)
             is_stopped = self.calls.has_ended_out_of_reach(reply) or machine.was_stopped
             is_stopped |= self.calls.has_stopped
             if is_stopped and machine.has_met_limit(reply):

@@ -43,8 +43,9 @@ _FLAT = frozenset([bytes, int, type(None)])
 Call = Callable[[list[bytes], int], bytes]
 """Runs one command of a script in the given version of RESP. Returns the encoded reply, which may be an
 error, or the result of `stop`."""
-MakeBridge = Callable[[int, Callable[[list[bytes]], bytes]], object]
-"""Adds C functions to the Lua state at an address, given what runs a command. Its result must be kept."""
+MakeBridge = Callable[[int, Callable[[list[bytes]], bytes], Callable[[BaseException], bytes]], Any]
+"""Adds C functions to the Lua state at an address, given what runs a command and what takes an exception.
+Its result must be kept."""
 LUA_LIBRARY = lupa.__file__
 
 
@@ -93,7 +94,7 @@ class Machine:
     _is_overdue: bool = field(init=False, default=False)
     _lua: Any = field(init=False)
     _box: Any = field(init=False)
-    _bridge: object = field(init=False, default=None)
+    _bridge: Any = field(init=False, default=None)
     _run_few: Any = field(init=False)
     _tight: int = field(init=False)
     """From this memory usage on, the limit is suspended while values are passed."""
@@ -126,7 +127,7 @@ class Machine:
         if self.make_bridge is not None:
             # C functions need a thread of the state, and lupa gives its address in no other way.
             thread = self._lua.execute("thread = coroutine.create(function() end) return tostring(thread)")
-            self._bridge = self.make_bridge(int(thread.split()[1], 16), self._reply)
+            self._bridge = self.make_bridge(int(thread.split()[1], 16), self._reply, self._fail)
         for source in SOURCES:
             self._lua.compile(source, name=PLACE)(self._box)
         self._run_few = self._box.run_few
@@ -152,14 +153,23 @@ class Machine:
             libraries[name] = None
 
     def run(
-        self, name: bytes, count: int, args: list[bytes], client: int, seconds: float, call: Call
+        self,
+        name: bytes,
+        count: int,
+        args: list[bytes],
+        client: int,
+        seconds: float,
+        call: Call,
+        native_calls: object = None,
     ) -> bytes:
         """Run the function stored as `name` and return its reply for a client that speaks RESP `client`.
 
         The first `count` of `args` are its keys. It may take this many `seconds`, and runs commands with
-        `call`.
+        `call`, unless `native_calls` can (`native/script_calls.pyx`).
         """
         self._call, self._resp = call, 2
+        if self._bridge is not None:
+            self._bridge.native_calls = native_calls
         self._seconds, self._started_s, self._is_overdue = seconds, None, False
         try:
             if len(args) <= _FEW and self._has_room(sum(map(len, args))):
@@ -296,10 +306,12 @@ class Machine:
                 return stop(_TOO_SLOW)
             return self._call(args, self._resp)
         except BaseException as failure:
-            # The script would see an exception as an object of Python, so it is raised after Lua has
-            # returned.
-            self._failure = failure
-            return stop("ERR internal error")
+            return self._fail(failure)
+
+    def _fail(self, failure: BaseException) -> bytes:
+        """The script would see an exception as an object of Python, so it is raised after the run."""
+        self._failure = failure
+        return stop("ERR internal error")
 
     def _send(self, *args: bytes) -> Any:
         """Run a command. `lua/commands.lua` describes the values passed to Lua."""
@@ -318,6 +330,8 @@ class Machine:
 
     def _set_resp(self, resp: int) -> None:
         self._resp = resp
+        if self._bridge is not None:
+            self._bridge.native_calls = None
 
     def _sha1hex(self, text: bytes) -> Any:
         return self._answer(sha1(text).hexdigest().encode())

@@ -1,0 +1,97 @@
+"""Runs the commands of scripts by their native functions, without a Python frame.
+
+It takes only keys on which the script may run any command (`Calls.reached`). So the first use of an undeclared key
+goes through Python, which checks it.
+"""
+
+cimport cython
+from cpython.object cimport PyObject
+
+from trio_dynomite.data.inverses import Replaced
+
+from trio_dynomite.native.effects cimport Effects
+from trio_dynomite.native.fields cimport field_of, read
+from trio_dynomite.native.keyspace cimport Keyspace
+from trio_dynomite.native.records cimport Entry
+from trio_dynomite.native.ring cimport Place
+from trio_dynomite.native.table cimport REGULAR, Command
+
+cdef enum:
+    BUDGET = 1 << 20  # after commands with so many bytes, Python runs one, since it checks the script's time
+    BYTES_A_CALL = 4096
+
+
+@cython.final
+cdef class ScriptCalls:
+    """Serves the scripts of one node."""
+
+    def __init__(self, Runner runner not None, Tallies tallies not None, calls) -> None:
+        self.runner, self.tallies, self.calls = runner, tallies, calls
+        self.database, self.reached = field_of(calls, "database"), field_of(calls, "reached")
+        self.effects, self.replaced = field_of(runner.host, "effects"), field_of(runner.host, "replaced")
+
+    def begin(self, host, bint may_write):
+        """Return itself for a script on this keyspace, or None if Python must run all its commands."""
+        cdef Runner runner = self.runner
+        if host is not runner.host or runner.keyspace.table.source is not None or runner.placer.ring is None:
+            return None
+        if runner.wants_events or host.wants_events:
+            return None
+        runner.keyspace.look_at_watchers(host.store)
+        runner.keyspace.string_max, self.may_write, self.budget = host.string_max, may_write, BUDGET
+        return self
+
+    cdef bint run(self, Request* request, Buffer* out) except -1:
+        """Run a command, and add its reply in RESP2. Return False if Python must."""
+        cdef Runner runner = self.runner
+        cdef Keyspace keyspace = runner.keyspace
+        cdef Command command = runner.placer.commands.find(request)
+        cdef int at
+        if self.budget < 0:
+            self.budget = BUDGET
+            return False
+        if command is None or command.form != REGULAR or command.is_internal or command.step != 1:
+            return False
+        if (command.native == NULL and command.on_collection == NULL) or read(self.database):
+            return False
+        effects = read(self.effects) if command.writes else None
+        if command.writes and not (self.may_write and (effects is None or type(effects) is Effects)):
+            return False
+        if not _place(self, command, request):
+            return False
+        keyspace.now_ms, keyspace.replaced = read(runner.now_ms), read(self.replaced)
+        try:
+            if not runner.run_natively(<Effects>effects, command, request, out, 2):
+                return False
+        finally:
+            keyspace.replaced = None
+            runner.to_python()
+        if not command.calls:
+            self.tallies.used.append(command)
+        command.calls += 1
+        self.budget -= BYTES_A_CALL + out.size
+        for at in range(request.count):
+            self.budget -= request.sizes[at]
+        return True
+
+
+cdef bint _place(ScriptCalls calls, Command command, Request* request) except -1:
+    """Find the keys of a request, and keep their records as `Undo.keep` does."""
+    cdef dict replaced = read(calls.replaced)
+    cdef Keyspace keyspace = calls.runner.keyspace
+    cdef Entry* entry
+    cdef Place place = Place(0, 0)
+    cdef int at
+    request.command, request.first, request.step = <PyObject*>command, command.first, 1
+    request.last = command.last if command.last > 0 else request.count + command.last
+    for at in range(request.first, request.last + 1):
+        if request.args[at][:request.sizes[at]] not in <set?>read(calls.reached):
+            return False
+    for at in range(request.last, request.first - 1, -1):
+        calls.runner.placer.ring.locate(request.args[at], request.sizes[at], &place)
+        key = request.args[at][:request.sizes[at]] if command.writes else None
+        if command.writes and key not in replaced:
+            entry = keyspace.table.find(place.slot, request.args[at], request.sizes[at])
+            replaced[key] = Replaced(place.slot, None if entry == NULL else keyspace.table.record(entry))
+    request.slot = place.slot
+    return True
