@@ -5,7 +5,7 @@ not scan the slots' dictionaries either.
 """
 
 import gc
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from attrs import define, field
@@ -104,6 +104,22 @@ class NativeStore(BodiesInCore, MemoryStore):
         """As in `Store`. Copying those of a huge slot would take too long."""
         records: Any = self.records[slot]
         return iter(records.keys_in_steps() if self.is_huge(slot) else records)
+
+    def encode_page(self, slot: int, room: int) -> tuple[list[bytes], Iterable[bytes]]:
+        """Return a snapshot's page with the usual records of a slot, and its other keys."""
+        from trio_dynomite.native.pages import encode_page  # compiled, or not
+
+        return encode_page(self.strings, slot, room)
+
+    def load_page(self, slot: int, page: list[bytes]) -> list[bytes]:
+        """Store the usual records of a snapshot's page, and return a page with the others."""
+        from trio_dynomite.native.pages import load_page  # compiled, or not
+
+        if self.usage is not None:  # the core learns of it only when it serves
+            return page
+        newest, rest = load_page(self.strings, slot, page)
+        self.newest = max(self.newest, newest)
+        return rest
 
     def new_usage(self, clock: HybridClock, rng: Chance) -> Usage:
         """As in `Store`."""

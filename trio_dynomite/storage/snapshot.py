@@ -33,12 +33,15 @@ from trio_dynomite.errors import ForeignSnapshotError, SnapshotError
 from trio_dynomite.storage.codec import decode_record, encode_record
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.large_records import A_STEP, Steps, encoded, length_of
+from trio_dynomite.storage.memory import NativeStore
 from trio_dynomite.storage.metadata import Item
 from trio_dynomite.storage.store import Store
 
 MARK = b"TDSNAP1\n"
 FORMAT = 1
 _PAGE_RECORDS, _PAGE_BYTES = 500, 256 << 10
+_NATIVE_BYTES = 64 << 10
+"""The native core encodes so much of a slot in one step."""
 _RECORD_MAX = 3 << 30
 """Leaves room for the key and the rest of the page in a frame, whose length has 32 bits."""
 _FEW = 16
@@ -96,7 +99,12 @@ class _Writer:
     def slot(self, slot: int, numbers: dict[str, bytes]) -> Iterator[bytes]:
         """Yield the frames of a slot."""
         records, page, size = self.store.records[slot], list[bytes](), 0
-        for key in self.store.keys(slot):
+        if isinstance(self.store, NativeStore) and not self.store.is_huge(slot):
+            page, keys = self.store.encode_page(slot, _NATIVE_BYTES)
+            self.unsaved.difference_update(page[::2] if self.unsaved else ())
+        else:
+            keys = self.store.keys(slot)
+        for key in keys:
             self.unsaved.discard(key)
             record = records.get(key)
             if record is None:
@@ -279,7 +287,8 @@ def _merge(store: Store, slot: int, numbers: dict[str, bytes], page: list[bytes]
             NUMBERS[name](store)[slot] = number = unpack(packed)  # a handoff lowers a GC horizon
             store.newest = max(store.newest, number)
     store.absent_at[slot] = max(store.flush_stamps[slot], store.horizons[slot])
-    for key, data in zip(page[::2], page[1::2], strict=True):
+    rest = store.load_page(slot, page) if isinstance(store, NativeStore) else page
+    for key, data in zip(rest[::2], rest[1::2], strict=True):
         record = _unpacked(data)
         if record != ABSENT:
             store.set(slot, key, record)

@@ -1,7 +1,7 @@
 """Make snapshots of a node's memory, and load the last one at the start.
 
-A snapshot is made in short slices between the hub's turns; threads write the bytes. It replaces the one
-before when it is complete. If it is damaged, it is renamed and the node starts empty.
+A snapshot is made in short slices, with a turn of the hub after each; threads write the bytes. It replaces
+the one before when it is complete. If it is damaged, it is renamed and the node starts empty.
 
 A node that catches up gets transactions key by key. If the other snapshots are older, nothing could complete
 them after a crash of all nodes. So a snapshot waits for that, and begins again if its moment fell into it.
@@ -25,6 +25,7 @@ from attrs import define, evolve
 
 from trio_dynomite.errors import ConfigError, ConfigProblem, ForeignSnapshotError, SnapshotError
 from trio_dynomite.storage import snapshot
+from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.files import WholeFile, free_bytes
 from trio_dynomite.storage.folder import SNAPSHOT
 from trio_dynomite.storage.members_file import keep_members_in
@@ -32,7 +33,9 @@ from trio_dynomite.storage.saving import Saver
 from trio_dynomite.storage.store import Store
 
 DAMAGED = "snapshot.damaged"
-_SLICE_S, _SLICE_BYTES = 0.002, 4 << 20
+_SLICE_S, _WRITE_BYTES = 0.0005, 4 << 20
+_STAY_S = 0.04
+"""A busy hub takes 20 ms or more whenever this task awaits. So it awaits rarely, and runs turns itself."""
 _ROOM_MIN = 1 << 20
 _LAST_SLICE_S = 0.1
 """For the last snapshot, when no client is served any more."""
@@ -55,6 +58,8 @@ class Snapshotter(Saver):
     _has_damaged: bool = True
     _size: int = 0
     """Of the last snapshot."""
+    _saved: object = None
+    """The store's `_state` in the last snapshot of this run."""
 
     def __attrs_post_init__(self) -> None:
         path = self.folder / SNAPSHOT
@@ -75,6 +80,24 @@ class Snapshotter(Saver):
             if free < needed and not self.is_running:
                 return f"{free} bytes are free, and it needs about {needed}"
         return ""
+
+    def _state(self) -> object:
+        """Return what changes with the data. GC horizons also move on without writes, and may be older."""
+        store = self.store
+        return store.slot_digests(list(range(SLOTS))), snapshot.facts_of(store), store.metadata.uncommitted()
+
+    async def wait_due(self) -> None:
+        """Wait until a snapshot is due that would differ from the last. Until then, that counts as new."""
+        await super().wait_due()
+        with suppress(OSError):  # the file is gone
+            while (
+                self.failure is None
+                and not self.store.health.members_failure
+                and self._state() == self._saved
+            ):
+                os.utime(self.folder / SNAPSHOT)
+                self.saved_ms = time.time_ns() // 1_000_000
+                await super().wait_due()
 
     async def make(self, time_ms: int) -> dict[str, Any]:
         """Write the file, slice by slice."""
@@ -99,13 +122,22 @@ class Snapshotter(Saver):
         try:
             if not self._is_last:  # no turn runs during the last one
                 self.turn(self.store.list_unsaved)
-            pieces, is_past = snapshot.pieces(self.store, self._facts(time_ms)), False
+            pieces, state = snapshot.pieces(self.store, self._facts(time_ms)), None
+            unwritten, until_s = list[bytes](), time.perf_counter() + _STAY_S
             while made := self._slice(pieces):
-                if watched.unsaved is None and not is_past and must_wait():
-                    return 0
-                is_past = watched.unsaved is None
-                await trio.to_thread.run_sync(file.write, b"".join(made))
+                if watched.unsaved is None and state is None:  # its moment was in this slice
+                    if must_wait():
+                        return 0
+                    state = self._state()
+                unwritten.append(b"".join(made))
+                if sum(map(len, unwritten)) < _WRITE_BYTES and time.perf_counter() < until_s:
+                    self.turn(lambda: None)
+                else:
+                    await trio.to_thread.run_sync(file.write, b"".join(unwritten))
+                    unwritten, until_s = list[bytes](), time.perf_counter() + _STAY_S
+            await trio.to_thread.run_sync(file.write, b"".join(unwritten))
             await trio.to_thread.run_sync(file.finish)
+            self._saved = state
             return file.size
         finally:
             watched.unsaved = None
@@ -138,7 +170,7 @@ class Snapshotter(Saver):
         for piece in pieces:
             made.append(piece)
             size += len(piece)
-            if size > _SLICE_BYTES or time.perf_counter() - began_s > (
+            if size > _WRITE_BYTES or time.perf_counter() - began_s > (
                 _LAST_SLICE_S if self._is_last else _SLICE_S
             ):
                 break

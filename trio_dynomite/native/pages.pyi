@@ -1,0 +1,6 @@
+"""What Python code uses of `pages.pyx`."""
+
+from trio_dynomite.native.keyspace import Keyspace
+
+def encode_page(keyspace: Keyspace, slot: int, room: int) -> tuple[list[bytes], list[bytes]]: ...
+def load_page(keyspace: Keyspace, slot: int, page: list[bytes]) -> tuple[int, list[bytes]]: ...
