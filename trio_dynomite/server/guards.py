@@ -75,12 +75,13 @@ def stands_in_the_way(session: Session, spec: CommandSpec, args: list[bytes], mo
 
 def _redirection(session: Session, spec: CommandSpec, args: list[bytes]) -> str:
     """Return MOVED for a request that needs the majority, from which this node is cut off; else ""."""
-    if not session.must_leave or (session.read_level is Level.DC_ONE and not spec.write):
+    publishes = spec.name in ("publish", "spublish")
+    if not session.must_leave or (session.read_level is Level.DC_ONE and not (spec.write or publishes)):
         return ""
     if session.skipping is not None:  # on another node, a push would announce the write that has failed here
         return ""
     try:
-        keys = spec.keys(args)
+        keys = args[1:2] if publishes else spec.keys(args)
     except CommandError:
         return ""
     if not keys:

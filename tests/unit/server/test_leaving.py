@@ -51,6 +51,9 @@ def test_a_cut_off_node_sends_its_clients_to_the_nodes_that_took_over(nodes: str
 
     assert (state(cluster, "a1"), state(cluster, "b1")) == ("fail", "ok")
     assert moved == f"MOVED {slot} {told[slot]}"
+    assert client.ask(f"PUBLISH {key} news") == moved
+    assert cluster.ask("a1", f"PUBLISH {key} news").startswith("NOREPLICAS")
+    assert cluster.ask("a1", f"PUBLISH {key} news", level="DC_ONE") == 0
     assert client.ask("MULTI", f"INCR {key}", "EXEC").startswith("EXECABORT")
     assert "fail" not in str(client.ask("CLUSTER SHARDS"))
     (own,) = [line for line in client.ask("CLUSTER NODES").splitlines() if "myself" in line]

@@ -8,10 +8,12 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from typing import TYPE_CHECKING, Any
 
+from trio_dynomite.cluster.replication.batch import nothing_done
 from trio_dynomite.commands.help import documented_help
 from trio_dynomite.commands.patterns import pattern_argument
 from trio_dynomite.commands.refusals import quoted
 from trio_dynomite.errors import CommandError
+from trio_dynomite.model import Level
 from trio_dynomite.protocol.calls import AskPubSub, Publish, PublishToShard
 from trio_dynomite.protocol.replies import array, bulk, bulk_array, integer
 from trio_dynomite.server.answers.answer import Answer
@@ -72,20 +74,19 @@ def _changes(session: Session, word: bytes, change: Change, names: Iterable[byte
 
 def publish(session: Session, args: list[bytes]) -> bytes | None:
     """PUBLISH channel message: how many subscribers got it, on all nodes that are up."""
-    _follow_scripts(session)
-    receivers = session.server.pubsub.publish(args[1], args[2])
-    return _spread(session, Publish(args[1], args[2]), receivers)
+    return _spread(session, Publish(args[1], args[2]), session.server.pubsub.publish)
 
 
 def spublish(session: Session, args: list[bytes]) -> bytes | None:
     """SPUBLISH shardchannel message: like PUBLISH."""
+    return _spread(session, PublishToShard(args[1], args[2]), session.server.pubsub.publish_to_shard)
+
+
+def _spread(session: Session, message: Publish, deliver: Callable[[bytes, bytes], int]) -> bytes | None:
+    if session.server.majority.is_cut_off and session.write_level is not Level.DC_ONE:
+        return nothing_done("this node is cut off from the majority and its subscribers")
     _follow_scripts(session)
-    receivers = session.server.pubsub.publish_to_shard(args[1], args[2])
-    return _spread(session, PublishToShard(args[1], args[2]), receivers)
-
-
-def _spread(session: Session, message: Publish | PublishToShard, receivers: int) -> bytes | None:
-    send = session.server.audience.send
+    receivers, send = deliver(message.channel, message.message), session.server.audience.send
     return ask_peers(session, send, message, lambda others: integer(receivers + sum(others)))
 
 
