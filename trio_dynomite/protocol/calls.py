@@ -606,7 +606,7 @@ class KeepWrites(NodeCall):
     """The writes to large collections, which are not among the records."""
     until: int = 0
     author: int = 0
-    replies: list[bytes] | None = None
+    replies: list[dict[int, bytes]] | None = None
     """As in `UncommittedTail`."""
 
 

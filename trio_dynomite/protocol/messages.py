@@ -323,8 +323,9 @@ class ReplyRecords(Message):
 
     kind = Kind.REPLIES
 
-    body: bytes
-    """An encoded list. Each record has a ticket, a place in its group, and the replies from there on."""
+    parts: dict[int, bytes]
+    """An encoded list for the id of each node that has sent tickets. A record has a ticket, a place in its
+    group, and the replies from there on."""
     has_gaps: bool = False
     """Never sent: the receiver still lacks a part of the frame."""
 

@@ -11,7 +11,7 @@ from trio_dynomite.protocol.frames import encode_body
 from trio_dynomite.protocol.messages import ReplyRecords
 from trio_dynomite.turn import Turn
 
-REPLY, TICKET, PRIMARY = b":1\r\n", 7, 1
+REPLY, TICKET, PRIMARY, SENDER = b":1\r\n", 7, 1, 2
 HAS_GOT = ("has", "gap", "rolled-back", "restarted", "crowded", "expired", "kept-late", "silent")
 """What can have happened to a replica that has got the write."""
 
@@ -21,16 +21,19 @@ def evidence_after(event):
     turn = Turn()
     log, turn.mono_s = ReplyLog(turn, began_s=11.0 if event == "restarted" else 0.0), 10.5
     if event in ("has", "gap", "rolled-back", "crowded", "expired"):
-        log.add(PRIMARY, ReplyRecords(encode_body([(TICKET, 0, [b"+OK\r\n", REPLY])]), event == "gap"))
+        log.add(
+            PRIMARY, ReplyRecords({SENDER: encode_body([(TICKET, 0, [b"+OK\r\n", REPLY])])}, event == "gap")
+        )
     if event == "rolled-back":
         log.note_rollback(PRIMARY)
     if event in ("kept-late", "offered"):
         log.note_offer(PRIMARY, None, is_its_own=event == "kept-late")
-    for _ in range(20 * (event == "crowded")):
-        log.add(PRIMARY, ReplyRecords(encode_body([(TICKET + 1, 0, [bytes(1 << 20)])])))
+    for _ in range(20):  # another sender's records displace none
+        busy = SENDER if event == "crowded" else SENDER + 1
+        log.add(PRIMARY, ReplyRecords({busy: encode_body([(TICKET + 1, 0, [bytes(1 << 20)])])}))
     log.drop_before(11.0 if event == "expired" else 0.0)
     turn.mono_s = 12.0
-    return Evidence.of(log.testimony(PRIMARY, {TICKET}, 3.0), 12_000)
+    return Evidence.of(log.testimony(PRIMARY, SENDER, {TICKET}, 3.0), 12_000)
 
 
 EVIDENCE = {event: evidence_after(event) for event in (*HAS_GOT, "lacks", "offered") if event != "silent"}

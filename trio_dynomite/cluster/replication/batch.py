@@ -31,7 +31,7 @@ class Batch:
     """(acknowledgements needed from other replicas, waiter, reply)."""
     quorum_writes: list[int] = field(factory=list)
     """The start and end of each stretch of `effects` that quorum writes have made."""
-    reply_records: list[tuple[int, int, Sequence[bytes]]] = field(factory=list)
+    reply_records: dict[int, list[tuple[int, int, Sequence[bytes]]]] = field(factory=dict)
     """As in `ReplyRecords`."""
     is_joint: bool = False
     """Whether it has a command on several keys."""

@@ -115,7 +115,7 @@ class Inquiry:
         tickets = [group.ticket for group in self.groups]
         call = AskReplies(self.primary.node.id, tickets, self.replica_set.spans, age_s + _UNDER_WAY_S)
         if peer is None:
-            self.node.witness.testify(call, partial(self._heard, name))
+            self.node.witness.testify(roster.node.id, call, partial(self._heard, name))
         else:
             roster.broadcasts.send(peer, call, partial(self._heard, name))
 

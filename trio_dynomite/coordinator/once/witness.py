@@ -21,19 +21,19 @@ class Witness:
 
     def __attrs_post_init__(self) -> None:
         self.roster.broadcasts.listen_late(
-            AskReplies, lambda acceptor, call, answer: self.testify(call, answer)
+            AskReplies, lambda acceptor, call, answer: self.testify(acceptor.peer.node.id, call, answer)
         )
 
-    def testify(self, call: AskReplies, answer: Reply) -> None:
+    def testify(self, sender: int, call: AskReplies, answer: Reply) -> None:
         """Answer when all writes here so far are committed; None if some are in doubt or not stored."""
         roster, tails = self.roster, self.uncommitted.tails
         replica_sets = self.uncommitted.table.of_spans(call.spans)
         roster.revoked.add(call.primary, call.tickets, roster.turn.mono_s)  # this node may be that primary
 
         def committed() -> None:
-            is_open = tails.on(replica_sets) or roster.store.health.has_unstored
-            answer(
-                None if is_open else tails.replies.testimony(call.primary, set(call.tickets), call.within_s)
-            )
+            if tails.on(replica_sets) or roster.store.health.has_unstored:
+                answer(None)
+            else:
+                answer(tails.replies.testimony(call.primary, sender, set(call.tickets), call.within_s))
 
         self.uncommitted.hold_all(replica_sets, committed, partial(answer, None))

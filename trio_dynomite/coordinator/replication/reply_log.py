@@ -6,6 +6,7 @@ from collections import deque
 from collections.abc import Container, Iterator
 from itertools import takewhile
 from math import inf
+from operator import attrgetter
 
 from attrs import define, field
 
@@ -15,9 +16,27 @@ from trio_dynomite.protocol.messages import ReplyRecords
 from trio_dynomite.turn import Turn
 
 _BYTES_MAX = 16 << 20
-"""For each primary. One that fails sends no more, so its last records stay however busy the others are."""
-_BYTES_A_FRAME = 200
+"""For each primary. The sender with the most records loses its oldest. So the last records between two nodes
+that have lost each other stay, however busy the others are."""
+_BYTES_A_FRAME = 400
 """What Python needs beside the records."""
+_size_of = attrgetter("size")
+
+
+@define(eq=False)
+class _Sent:
+    """The records of one sender's tickets."""
+
+    sender: int
+    frames: deque[tuple[float, ReplyRecords]] = field(factory=deque)
+    size: int = 0
+    dropped_s: float = -inf
+
+    def drop_oldest(self) -> int:
+        self.dropped_s, frame = self.frames.popleft()
+        size = len(frame.parts.pop(self.sender)) + _BYTES_A_FRAME
+        self.size -= size
+        return size
 
 
 @define(eq=False)
@@ -25,21 +44,21 @@ class _Log:
     """The records of one primary. All times are monotonic."""
 
     since_s: float
-    """It has the records of all writes that this node got from the primary after this time."""
+    """All writes that this node got from the primary after this time came with their records."""
     offered_s: float = -inf
     """When another replica last gave it writes of the primary."""
     rolled_back_s: float = -inf
-    frames: deque[tuple[float, ReplyRecords]] = field(factory=deque)
+    senders: dict[int, _Sent] = field(factory=dict)
     size: int = 0
 
-    def drop_oldest(self) -> None:
-        at_s, frame = self.frames.popleft()
-        self.since_s = max(self.since_s, at_s)
-        self.size -= len(frame.body) + _BYTES_A_FRAME
+    def of(self, sender: int) -> _Sent:
+        return self.senders.get(sender) or self.senders.setdefault(sender, _Sent(sender))
 
-    def find(self, tickets: Container[int], after_s: float) -> Iterator[tuple[int, int, list[bytes], bool]]:
-        for at_s, frame in takewhile(lambda one: one[0] >= after_s, reversed(self.frames)):
-            for ticket, at, replies in decode_array(frame.body):
+    def find(
+        self, sender: int, tickets: Container[int], after_s: float
+    ) -> Iterator[tuple[int, int, list[bytes], bool]]:
+        for at_s, frame in takewhile(lambda one: one[0] >= after_s, reversed(self.of(sender).frames)):
+            for ticket, at, replies in decode_array(frame.parts[sender]):
                 if ticket in tickets:
                     yield ticket, at, replies, at_s > self.rolled_back_s and not frame.has_gaps
 
@@ -60,15 +79,17 @@ class ReplyLog:
         """Keep the records of a quorum frame that this node has sent or merged."""
         log = self._of(primary)
         while log.size > _BYTES_MAX:
-            log.drop_oldest()
-        log.frames.append((self.turn.mono_s, frame))
-        log.size += len(frame.body) + _BYTES_A_FRAME
+            log.size -= max(log.senders.values(), key=_size_of).drop_oldest()
+        for sender, part in frame.parts.items():
+            sent, size = log.of(sender), len(part) + _BYTES_A_FRAME
+            sent.frames.append((self.turn.mono_s, frame))
+            sent.size, log.size = sent.size + size, log.size + size
 
-    def note_offer(self, primary: int, replies: list[bytes] | None, *, is_its_own: bool) -> None:
+    def note_offer(self, primary: int, replies: list[dict[int, bytes]] | None, *, is_its_own: bool) -> None:
         """Note that this node has accepted writes in doubt, from their primary or from another replica."""
         if replies is not None:
-            for body in replies:
-                self.add(primary, ReplyRecords(body))
+            for parts in replies:
+                self.add(primary, ReplyRecords(parts))
         elif is_its_own:
             self._of(primary).since_s = self.turn.mono_s
         else:
@@ -81,11 +102,13 @@ class ReplyLog:
     def drop_before(self, then_s: float) -> None:
         """Forget the records for which no request waits any more."""
         for log in self._logs.values():
-            while log.frames and log.frames[0][0] < then_s:
-                log.drop_oldest()
+            for sent in log.senders.values():
+                while sent.frames and sent.frames[0][0] < then_s:
+                    log.size -= sent.drop_oldest()
 
-    def testimony(self, primary: int, tickets: Container[int], within_s: float) -> Testimony:
+    def testimony(self, primary: int, sender: int, tickets: Container[int], within_s: float) -> Testimony:
         """Return what the frames of the last seconds say about some tickets."""
         log, now_s = self._of(primary), self.turn.mono_s
-        since_s = max(self.began_s, log.since_s, now_s - within_s)
-        return Testimony(list(log.find(tickets, now_s - within_s)), now_s - since_s, now_s - log.offered_s)
+        since_s = max(self.began_s, log.since_s, log.of(sender).dropped_s, now_s - within_s)
+        records = list(log.find(sender, tickets, now_s - within_s))
+        return Testimony(records, now_s - since_s, now_s - log.offered_s)

@@ -38,8 +38,8 @@ class UncommittedTail:
     """Whether a replica that has acknowledged the frame with `until` must have all of the writes."""
     effects: list[Flat] | None = None
     """The writes, in order; None after a restart, or if a replica has a gap."""
-    replies: list[bytes] | None = None
-    """The bodies of all its `ReplyRecords`, if they were stored with it. A restart has emptied the log."""
+    replies: list[dict[int, bytes]] | None = None
+    """The parts of all its `ReplyRecords`, if they were stored with it. A restart has emptied the log."""
     replica_sets: list[ReplicaSet] = field(factory=list)
     """The replica sets that the keys have now."""
     waits_for: list[str] = field(factory=list)
@@ -72,7 +72,7 @@ class UncommittedTail:
         )
 
     @classmethod
-    def read(cls, packed: list[Any], replies: list[bytes] | None) -> UncommittedTail:
+    def read(cls, packed: list[Any], replies: list[dict[int, bytes]] | None) -> UncommittedTail:
         """Decode what `packed` has returned."""
         keys, spans, replicas, *rest = packed
         tail = cls(dict.fromkeys(keys), union(map(tuple, spans)), frozenset(replicas), *rest)

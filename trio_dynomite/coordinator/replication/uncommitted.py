@@ -71,8 +71,8 @@ class Pending:
     """Sends it to the replicas that are not in `sent`."""
     preface: bytes = b""
     """The frames that precede its own: its `ReplyRecords`, and with four racks or more a `Guard`."""
-    replies: bytes = b""
-    """The body of its `ReplyRecords`."""
+    replies: dict[int, bytes] | None = None
+    """The parts of its `ReplyRecords`."""
     sent: dict[Peer, tuple[Link, int]] = field(factory=dict)
     """The replicas that it was sent to, with the link and token."""
     spared: tuple[bytes, ...] = ()
@@ -147,9 +147,9 @@ class UncommittedWrites(WriteGate):
             began = self.tails.terms.writing(replica_set, newest_clock(batch.effects))
             pending.preface = Guard(began, batch.quorum_writes).encoded()
         if batch.reply_records and batch.quorum_writes:
-            pending.replies, batch.reply_records = _replies_of(batch), []
+            pending.replies, batch.reply_records = _replies_of(batch), {}
             pending.preface += encode(ReplyRecords.kind, pending.replies)
-            self.tails.replies.add(self.roster.node.id, ReplyRecords(pending.replies))
+            self.tails.replies.add(self.roster.node.id, ReplyRecords(dict(pending.replies)))
         self._pending.setdefault(replica_set, deque()).append(pending)
         # With one replica, this node is a majority only for what it has stored.
         if not (replica_set.is_in_doubt or self.roster.store.health.has_unstored):
@@ -485,8 +485,11 @@ class UncommittedWrites(WriteGate):
         return encode_body([packed, self.tails.terms.packed(), self._has_written_alone, steps, replies])
 
 
-def _replies_of(batch: Batch) -> bytes:
-    return encode_body([(ticket, at, raw(replies)) for ticket, at, replies in batch.reply_records])
+def _replies_of(batch: Batch) -> dict[int, bytes]:
+    return {
+        sender: encode_body([(ticket, at, raw(replies)) for ticket, at, replies in records])
+        for sender, records in batch.reply_records.items()
+    }
 
 
 def _may_hold(peer: Peer, replica_set: ReplicaSet) -> bool:

@@ -42,7 +42,7 @@ class Ticket:
         """Send the replies from this request on with the batch that has their effects.
 
         A request without effects needs its record if a later write survives: it cannot run after that."""
-        records = batch.reply_records
+        records = batch.reply_records.setdefault(self.acceptor.peer.node.id, [])
         if not batch.effects:
             if size_of(replies) > _IDLE_BYTES:
                 return
