@@ -23,10 +23,10 @@ from trio_dynomite.native.buffers cimport (
     Buffer, Packed, pack_array, pack_bytes, pack_signed, pack_stamp, read_array, read_bytes, read_none,
     read_signed, read_unsigned, release, skip, write_number,
 )
-from trio_dynomite.native.cell cimport is_before
+from trio_dynomite.native.cell cimport is_before, is_same, read_stamp
 from trio_dynomite.native.effects cimport Effects, read_effects
 from trio_dynomite.native.keys cimport mark_size, weight_of
-from trio_dynomite.native.merging cimport REPLICA, Effect
+from trio_dynomite.native.merging cimport CELLS, FOREIGN, GONE, REPLICA, WHOLE, Effect, type_of
 from trio_dynomite.native.records cimport (
     HAS_VALUE, IS_COUNTED, IS_DATED, IS_OBJECT, Count, Date, Entry, Stamp, Sum, Table,
     count_of, date_of, digest_of, minus, mixed, plus, prefetch, read_sum, set_count, set_date, stamp_as_int,
@@ -137,6 +137,26 @@ cdef Entry* splice(
         set_date(entry, Date(stamp.clock, stamp.node, date.expires_ms))
     _add(table, slot, key, size, minus(digest_of(entry), before))
     return entry
+
+
+cdef bint _has_base(Table table, Entry* entry, int kind, Packed payload, Stamp patched) except -1:
+    """Whether `missing_base` surely finds nothing. `patched` is the key's last patch in the same frame."""
+    cdef bint needs_no_version = kind == EXPIRE or kind == CELLS or kind == GONE
+    cdef uint32_t count = 0
+    cdef Text base
+    if entry == NULL or not entry.form:
+        return needs_no_version
+    cdef tuple record = table.record(entry) if entry.form & IS_OBJECT else None
+    if not _has_value(table, entry) or (record is not None and type_of(record[4]) == FOREIGN):
+        return False
+    if kind != PATCH and kind != COUNT:
+        return needs_no_version
+    if not (read_array(&payload, &count) and read_bytes(&payload, &base.data, &base.size) and base.size == 12):
+        return False
+    if patched.clock:
+        return is_same(read_stamp(base.data), patched)
+    cdef Stamp stamp = Stamp(entry.clock, entry.node) if record is None else stamp_from_int(record[0])
+    return is_same(read_stamp(base.data), stamp)
 
 
 @cython.final
@@ -444,6 +464,32 @@ cdef class Keyspace:
                 if entry == NULL or (entry.form & IS_OBJECT and is_on_disk((<tuple>self.table.record(entry))[4])):
                     missing.append(key[:size])
         return missing
+
+    def may_have_gaps(self, Effects effects not None, uint32_t origin) -> bool:
+        """As `Store.may_have_gaps`, for a table with all records."""
+        cdef Packed data = Packed(effects.buffer.data, effects.buffer.data + effects.buffer.size)
+        cdef uint64_t kind = 0, slot = 0, clock = 0
+        cdef Text key
+        cdef Entry* entry
+        cdef set replaced = set()
+        cdef dict patched = {}
+        while data.at < data.end:
+            read_unsigned(&data, &kind)
+            read_unsigned(&data, &slot)
+            read_bytes(&data, &key.data, &key.size)
+            read_unsigned(&data, &clock)
+            name = key.data[:key.size]
+            if kind == <uint64_t>PUT or kind == WHOLE:
+                replaced.add(name)
+            elif name not in replaced:
+                entry = self.table.held(self.table.checked(<int>slot), key.data, key.size)
+                if not _has_base(self.table, entry, <int>kind, data, Stamp(patched.get(name, 0), origin)):
+                    return True
+                if kind == <uint64_t>PATCH:
+                    patched[name] = clock
+            skip(&data)
+            skip(&data)
+        return False
 
     def join(self, Effects effects not None, uint32_t origin, store, apply) -> list[bytes]:
         """Merge effects with timestamps of `origin` into `store`. Return the keys with a gap.

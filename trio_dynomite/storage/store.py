@@ -255,6 +255,10 @@ class Store(Listing):
         """Return the keys of effects, or at least those that are not wholly in memory. A flush has none."""
         return keys_in(effects)
 
+    def may_have_gaps(self, origin: int, effects: Flat) -> bool:
+        """False if a quick look shows that this store has all that the effects build on."""
+        return True
+
     def when_writable(self, then: Callable[[], None]) -> bool:
         """Whether storage keeps up with writes. If not, `then` is called in a later turn, when it does."""
         if self.is_congested:

@@ -63,7 +63,9 @@ class Inflow:
         sent.guard, self._guard = self._guard, None
         sent.replies, self._replies = self._replies, None
         is_joint = QUORUM_FRAME | JOINT <= sent.token < NOT_AGREED
-        if not is_joint and not self._joint.held:
+        if not (
+            self._joint.held or (is_joint and self._joint.store.may_have_gaps(sent.origin, sent.effects))
+        ):
             self._merge(sent)
             return
         if gaps := self._joint.add_effects(sent, is_joint=is_joint):
