@@ -125,6 +125,34 @@ def test_ordinary_writes_and_a_push_after_a_push_do_not_wait_for_earlier_writes(
     assert cluster.ask(THIRD, f"EXISTS {queue}", level=ONE) == 1
 
 
+@pytest.mark.parametrize("primary", [HERE, THIRD])
+def test_jobs_that_are_stored_and_pushed_in_turns_take_two_round_trips(
+    native_cluster: SimCluster, primary: str
+) -> None:
+    cluster = native_cluster
+    jobs, queue = [cluster.key_of(SLOW, f"job{at}:") for at in range(20)], cluster.key_of(primary, "queue")
+    cluster.delay(HERE, SLOW, 0.02, is_one_way=True)
+    found = worker(cluster, HERE, jobs[0], f"BLPOP {queue} 0")
+    turns = [one for job in jobs for one in (f"HSET {job} f v", f"RPUSH {queue} {job}")]
+
+    replies = cluster.connect(HERE, QUORUM).send(*turns, f"LPOP {queue} 99")
+    cluster.wait(0.15)
+
+    assert (found, replies[:-1:2], replies[-1]) == ([1], [1] * 20, jobs[1:])
+
+
+def test_only_the_pushes_behind_a_failed_write_are_skipped(cluster: SimCluster) -> None:
+    jobs = [cluster.key_of(node, f"job{at}:") for at, node in enumerate((THIRD, SLOW, THIRD))]
+    queue = cluster.key_of(HERE, "queue")
+    cluster.pause(SLOW)
+
+    turns = [one for job in jobs for one in (f"HSET {job} f v", f"RPUSH {queue} {job}")]
+    replies = cluster.connect(HERE, ONE).pipeline(*turns)
+
+    assert words_of(replies) == ["", "", "UNKNOWN", "SKIPPED", "", "SKIPPED"]
+    assert cluster.ask(HERE, f"LRANGE {queue} 0 -1", level=ONE) == jobs[:1]
+
+
 def test_native_core_runs_a_push_that_has_waited_for_an_earlier_write(native_cluster: SimCluster) -> None:
     cluster = native_cluster
     job, queue = cluster.key_of(SLOW, "job"), cluster.key_of(HERE, "queue")
@@ -325,7 +353,7 @@ def test_a_message_behind_writes_that_get_unknown_together_is_refused(
 
 def test_a_message_behind_a_write_that_fails_immediately_is_refused(cluster: SimCluster) -> None:
     job = cluster.key_of(HERE, "job")
-    cluster.isolate(HERE)
+    cluster.kill(f"{SLOW} {THIRD}")
     cluster.wait(6)
 
     for store in [*STORES, "DYNO_CONFIG:CONN_DEADLINE 1; SET JOB 1"]:

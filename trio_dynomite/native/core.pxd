@@ -28,12 +28,13 @@ cdef class Core:
     cdef public double read_chance  # `repair.read_chance`
     cdef readonly list sampled  # the keys of each read that chance has chosen
     cdef public object script_announces  # `announcements.of_script`, for the arguments that nodes run
+    cdef public object skipped_after  # takes a write's error, and returns that of a push behind it
     cdef int unanswered  # the kinds of the writes that wait, among the bytes that are being served
     cdef ReplicaSet unanswered_replica_set  # that of all of them; None if they have several
     cdef object turn, on_slow, failure_of
     cdef list answered  # clients with unsent replies
     cdef readonly list resumed  # clients with requests that have to go on
-    cdef list bundles
+    cdef readonly list bundles  # that Python has yet to take
     cdef int64_t turn_ms, turn_ns  # the wall clock and the monotonic one when Python's turn began
     cdef int64_t kept_ns  # when `Coordinator.keep_time` was last called from here
     cdef double steady_ms  # the clock of deadlines at that time
@@ -61,6 +62,8 @@ cdef class Core:
     cdef int _queue(self, Client client) except -1
     cdef int _need(self, Client client, ReplicaSet replica_set, Request* request) except? -100
     cdef bint _announces_too_early(self, ReplicaSet replica_set) except -1
+    cdef bint _may_hold(self, Client client, Request* request) except -1
+    cdef int _need_behind_held(self, Client client, ReplicaSet replica_set, Request* request) except? -100
     cdef int _note_unanswered(self, ReplicaSet replica_set) except -1
     cdef int _need_on(self, Client client, ReplicaSet replica_set, Request* request) except? -100
     cdef int _need_of_write(self, Client client, ReplicaSet replica_set) noexcept

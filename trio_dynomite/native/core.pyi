@@ -27,6 +27,8 @@ class Core:
     script_announces: Callable[[list[bytes]], int]
     read_chance: float
     sampled: list[list[bytes]]
+    skipped_after: Callable[[bytes], bytes]
+    bundles: list[Bundle]
     resumed: list[Client]
 
     def __init__(

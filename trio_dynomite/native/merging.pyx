@@ -335,7 +335,7 @@ cdef int _read_cell(Packed* data, Effect* effect, int type_, Cell* cell) except 
     """Read the next element of CELLS or GONE."""
     cdef Text element
     if not _read_text(data, &element):
-        raise TypeError("an element that is no string")
+        raise TypeError("an element that is not bytes")
     cell[0] = new_cell(element, effect.stamp)
     if effect.kind == GONE:
         return 0
@@ -346,7 +346,7 @@ cdef int _read_cell(Packed* data, Effect* effect, int type_, Cell* cell) except 
     elif type_ == SORTED_SET and read_signed(data, &cell.integer):
         cell.type, cell.score = INTEGER, cell.integer
     else:
-        raise ValueError("an element without a value")
+        raise TypeError("an element's value is missing, or not bytes or a score")
     return 0
 
 

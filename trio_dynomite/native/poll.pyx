@@ -121,7 +121,7 @@ cdef class Loop:
         cdef list rest = []
         cdef bint has_come = False
         cdef Socket socket
-        if core.resumed:
+        if core.resumed or core.bundles:
             wait_ms = 0
         core.enter()
         try:

@@ -100,7 +100,9 @@ class RawNode:
     def has_more(self) -> bool:
         """Whether another turn must follow, even if no bytes arrive."""
         native = self.server.native
-        return self.coordinator.turn.has_more or (native is not None and bool(native.core.resumed))
+        return self.coordinator.turn.has_more or (
+            native is not None and bool(native.core.resumed or native.core.bundles)
+        )
 
     def has_stored_all(self, *, has_opened: bool) -> bool:
         """Whether a stop may be noted as orderly. `has_opened`: this run has read its store."""

@@ -30,7 +30,7 @@ from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.commands.table import find, lookup
 from trio_dynomite.coordinator.forwarding.bundles import Bundles
 from trio_dynomite.coordinator.multi_key.scatter import failure_of
-from trio_dynomite.coordinator.requests.announcements import of_script
+from trio_dynomite.coordinator.requests.announcements import of_script, refusal_after
 from trio_dynomite.coordinator.requests.internal_commands import (
     INTERNAL,
     RUNS_SCRIPTS,
@@ -42,6 +42,7 @@ from trio_dynomite.coordinator.requests.primary_reads import compares_first
 from trio_dynomite.data.databases import MARK
 from trio_dynomite.errors import CommandError
 from trio_dynomite.native import why_missing
+from trio_dynomite.protocol import replies
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.protocol.requests import ARGUMENT_BYTES
 from trio_dynomite.server.core_commands import NAME_DATABASES, core_commands, is_on_keys
@@ -398,6 +399,7 @@ def native_server(server: Server) -> NativeServer | None:
         return None if is_observed else script_calls.begin(keyspace, may_write)
 
     server.scripts.native_calls = begin_script
+    core.skipped_after = lambda failure: replies.error(refusal_after(failure))
     core.script_announces = partial(of_script, coordinator.router)
     core.read_chance = (
         0.0 if coordinator.router.read_repair is None else coordinator.router.read_repair.chance

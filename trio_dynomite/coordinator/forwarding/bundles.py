@@ -169,8 +169,8 @@ class Sent:
         groups, bundle = self.forwarder.groups, self.bundle
         replica_set, requests, writes = bundle.replica_set, bundle.requests, bundle.is_away
         peer = replica_set.primary if writes else replica_set.nearest_reader(self.forwarder.rack)
-        if peer is None or not peer.is_open or not (writes or peer.takes_any_groups):
-            self._failed(REFUSED)  # it went away in this very turn, or takes single reads only
+        if replica_set.is_retired or peer is None or not (peer.is_open and (writes or peer.takes_any_groups)):
+            self._failed(REFUSED)  # it has just gone, takes single reads only, or is this node
             return
         replied = partial(self.core.answer, bundle)
         group = Group(groups, replica_set, peer, replied, self._failed, requests.size, len(requests))
