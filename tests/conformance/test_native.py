@@ -3,6 +3,7 @@ anywhere."""
 
 import os
 import re
+from io import BytesIO
 from itertools import accumulate, pairwise
 
 import pytest
@@ -12,10 +13,12 @@ from hypothesis import strategies as st
 from tests.conformance.conversations import GENERIC, KEYS, SET_OPTIONS, STRINGS, request, some
 from tests.conformance.families import FAMILIES
 from tests.conformance.native_subject import NativeSubject, asked, encoded, heard, replies, together
-from tests.conformance.usual_forms import conversation
+from tests.conformance.usual_forms import UNDONE, conversation
 from tests.search import settings_for
 from trio_dynomite.config.settings import Limits
 from trio_dynomite.native import why_missing
+from trio_dynomite.storage import snapshot
+from trio_dynomite.testing.sim_cluster import SimCluster
 
 pytestmark = pytest.mark.skipif(why_missing() is not None, reason=f"no native core: {why_missing()}")
 
@@ -149,6 +152,49 @@ def test_native_functions_on_collections_do_what_the_python_functions_do(seed: i
     for piece, ours, reference in zip(pieces, with_core[0], without[0], strict=True):
         assert ours == reference, piece
     assert with_core == without
+
+
+@pytest.mark.usefixtures("few_slots")
+@pytest.mark.parametrize(("seed", "is_loaded_natively"), [(0, True), (1, False), (2, True), (5, True)])
+def test_snapshot_that_the_core_has_encoded_has_every_record(seed: int, is_loaded_natively: bool) -> None:
+    subject, copy = NativeSubject(True), NativeSubject(is_loaded_natively)
+    wire, requests = subject.connect(), [one for one in conversation(seed, 150) if UNDONE not in one]
+    replies(subject, wire, [encoded(tuple(map(str.encode, request))) for request in requests])
+    asked(subject, wire, "SET dated 1 EX 9", "SET renewed 1", "EXPIRE renewed 9", "SET gone 1", "DEL gone")
+
+    data = b"".join(snapshot.pieces(subject.server.coordinator.store, {"partitioner": "slots"}))
+    snapshot.load(BytesIO(data).read, copy.server.coordinator.store, "slots")
+
+    assert (copy.records(), copy.numbers()) == (subject.records(), subject.numbers())
+    assert copy.counts()[2] == subject.counts()[2]
+    subject.close()
+    copy.close()
+
+
+@pytest.mark.usefixtures("few_slots")
+@pytest.mark.parametrize("seed", range(3))
+def test_replicas_with_and_without_the_core_merge_its_effects_on_collections(seed: int) -> None:
+    cluster = SimCluster("a1 b1", settings={"cluster.primaries": "one rack"})
+    cluster.add("c1", has_core=False)
+    cluster.edit("a1 b1 c1")
+    cluster.start()
+    cluster.wait_settled()
+    client, requests = (
+        cluster.connect("a1", "DC_QUORUM"),
+        [one for one in conversation(seed, 400) if UNDONE not in one],
+    )
+    reads = [
+        *["HGETALL h1", "SMEMBERS s1", "ZRANGE z1 0 -1 WITHSCORES", "LRANGE l1 0 -1", "LRANGE l2 0 -1"],
+        "XINFO STREAM x1 FULL COUNT 0",
+    ]
+
+    for at in range(0, len(requests), 40):
+        client.pipeline(*requests[at : at + 40])
+        cluster.wait(0.6)
+
+        copies = [cluster.connect(node, "DC_ONE").pipeline(*reads) for node in cluster.nodes]
+        first, *others = [[sorted(one[0]), sorted(one[1]), *one[2:]] for one in copies]
+        assert others == [first, first]
 
 
 def in_core(subject: NativeSubject) -> int:

@@ -64,8 +64,8 @@ def test_looking_for_absent_keys_leaks_no_memory(tmp_path: Path) -> None:
 
 _ARENAS = """
 import ctypes, threading
-from trio_dynomite.node.store_factory import _use_one_arena
-_use_one_arena()
+from trio_dynomite.node.allocator import use_one_arena
+use_one_arena()
 thread = threading.Thread(target=bytearray, args=[8000])
 thread.start()
 thread.join()

@@ -150,6 +150,7 @@ async def test_snapshot_is_made_at_its_interval(tmp_path: Path) -> None:
         nursery.start_soon(made.run)
         with trio.fail_after(30):
             while made.saves < 3:
+                made.store.metadata.keep_libraries(b"%d" % made.saves)
                 await trio.sleep(0.005)
         nursery.cancel_scope.cancel()
 
@@ -190,3 +191,16 @@ async def test_a_snapshot_writes_the_file_of_members_that_had_failed(tmp_path: P
     await made.take()
 
     assert (made.store.health.members_failure, (tmp_path / MEMBERS).read_bytes()[4:]) == ("", b"three nodes")
+
+
+async def test_no_snapshot_is_due_until_the_data_changes_or_the_file_is_gone(tmp_path: Path) -> None:
+    made, _ = snapshotter(tmp_path, every_s=0.001)
+
+    for change in (lambda: made.store.flush(0, 0, 1 << 90), (tmp_path / "snapshot").unlink):
+        await made.take()
+        with trio.move_on_after(0.1) as unchanged:
+            await made.wait_due()
+        change()
+        await made.wait_due()
+
+        assert unchanged.cancelled_caught
