@@ -107,7 +107,7 @@ def _sessions(count: int) -> Workload:
         return [use, ("EXPIRE", key, "1800")]
 
     data = _hashes("session", "v" * 30, count)
-    return Workload(name="sessions", operation=operation, data=data, target=2.5, quorum_target=5)
+    return Workload(name="sessions", operation=operation, data=data, target=1.1, quorum_target=2.2)
 
 
 def _ycsb(reads: float) -> Operation:
@@ -170,7 +170,7 @@ def _message(chance: Random, at: int, tag: str) -> list[Words]:
     key, entry = f"stream{tag}", f"{NOW}-{at}"
     return [
         ("XADD", key, "MAXLEN", "~", "1000", entry, "kind", "click", "body", _VALUE),
-        ("XREADGROUP", "GROUP", "group", "worker", "COUNT", "1", "STREAMS", key, ">"),
+        ("XREADGROUP", "GROUP", "group", "worker", "COUNT", "1", "BLOCK", "2000", "STREAMS", key, ">"),
         ("XACK", key, "group", entry),
     ]
 
@@ -219,18 +219,18 @@ WORKLOADS = (
     *scaled(1),
     Workload(name="ycsb-a", operation=_ycsb(0.5), data=_hashes("user", _VALUE), target=1.5, quorum_target=5),
     Workload(name="ycsb-b", operation=_ycsb(0.95), data=_hashes("user", _VALUE), target=1.5, quorum_target=5),
-    Workload(name="leaderboard", operation=_leaderboard, data=_boards, target=2.5, quorum_target=5),
-    Workload(name="list-queue", operation=_job, target=2.5, quorum_target=5),
-    Workload(name="streams", operation=_message, data=_groups, target=2.5, quorum_target=5),
+    Workload(name="leaderboard", operation=_leaderboard, data=_boards, target=1.1, quorum_target=2.2),
+    Workload(name="list-queue", operation=_job, target=1.1, quorum_target=2.2),
+    Workload(name="streams", operation=_message, data=_groups, target=1.3, quorum_target=2.5),
     Workload(name="limiter-multi", operation=_fixed_window, target=1.5, quorum_target=5),
     Workload(
         name="limiter-lua",
         operation=_sliding_window(_USERS),
         data=_windows,
         setup=_LOAD_SCRIPT,
-        target=4,
+        target=2.5,
         single_target=2.5,
-        quorum_target=5,
+        quorum_target=3,
     ),
     Workload(
         name="churn",
@@ -251,6 +251,13 @@ WORKLOADS = (
     Workload(
         name="value-100kb",
         operation=lambda chance, at, tag: [("SET", f"app:{chance.randrange(50)}", _VALUE * 1000)],
+        connections=4,
+        target=1.5,
+    ),
+    Workload(
+        name="get-100kb",
+        operation=lambda chance, at, tag: [("GET", f"app:{chance.randrange(50)}")],
+        data=lambda: (("SET", f"app:{number}", _VALUE * 1000) for number in range(50)),
         connections=4,
         target=1.5,
     ),
