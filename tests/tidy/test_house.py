@@ -88,7 +88,7 @@ def test_tasks_are_started_in_few_known_places() -> None:
 
 def test_no_exact_type_is_compared_with_cells() -> None:
     """It is a base class, so the comparison would silently be false."""
-    paths = [*(module.path for module in modules()), *(ROOT / PACKAGE).rglob("*.pyx")]
+    paths = [*(module.path for module in modules()), *(ROOT / PACKAGE).rglob("*.p[xy][ix]")]
     assert not [
         path for path in paths if re.search(r"(\bis|\bis not|[=!]=) Cells\b", path.read_text("utf-8"))
     ]

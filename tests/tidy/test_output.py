@@ -37,7 +37,7 @@ def test_only_the_command_line_and_the_log_write_to_the_terminal() -> None:
 
 
 def test_the_native_core_does_not_write_to_the_terminal() -> None:
-    paths = [*(ROOT / PACKAGE).rglob("*.pyx")]
+    paths = [*(ROOT / PACKAGE).rglob("*.p[xy][ix]")]
     pattern = re.compile(r"\b(print|f?printf|puts|perror)\(|\bstd(out|err)\b")
     assert paths
     assert not [path.name for path in paths if pattern.search(path.read_text("utf-8"))]

@@ -8,7 +8,7 @@ and key-space events are left to the Python functions.
 from cpython.conversion cimport PyOS_string_to_double
 from cpython.object cimport PyObject
 from libc.math cimport INFINITY, floor, nextafter, signbit
-from libc.stdint cimport int64_t, uint8_t, uint64_t
+from libc.stdint cimport int64_t, uint8_t
 from libc.string cimport memchr, memcmp, memcpy, strlen
 
 from trio_dynomite.commands.sorted_sets.scores import text_of as text_of_score

@@ -10,7 +10,7 @@ cimport cython
 from cpython.mem cimport PyMem_RawCalloc
 from cpython.object cimport PyObject, PyObject_TypeCheck, PyTypeObject
 from cpython.ref cimport Py_INCREF, Py_XDECREF
-from libc.stdint cimport int64_t, uint8_t, uint32_t, uint64_t
+from libc.stdint cimport int64_t, uint32_t, uint64_t
 from libc.string cimport memcmp, memcpy, strlen
 
 from functools import partial
@@ -35,7 +35,7 @@ from trio_dynomite.native.cell cimport (
 )
 from trio_dynomite.native.cells cimport body_digest, is_native, kind_of, new_body
 from trio_dynomite.native.entries cimport (
-    Entries, Id, Pending, consumer_in, drop_id, id_as_bytes, id_as_int, id_from_int, id_of, is_lower, pending_of,
+    Entries, Id, Pending, consumer_in, drop_id, id_as_bytes, id_as_int, id_from_int, is_lower, pending_of,
     put_pending, read_id, search, state_in,
 )
 from trio_dynomite.native.fields cimport field_of, is_none, read

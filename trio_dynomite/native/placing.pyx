@@ -94,6 +94,8 @@ cdef class Placer:
         cdef int at
         if client.rights is not None or keyspace.table.source is not None or not self._is_within_limits(request):
             return None
+        if keyspace.usage is not None and keyspace.usage.excess() > 0:
+            return None  # the key might be evicted first
         if self.asked.find_keys(request) != BLOCKING:
             return None
         cdef ReplicaSet replica_set = self._place_keys(client, request)

@@ -32,7 +32,7 @@ from trio_dynomite.native.merging cimport (
     record_at, type_of,
 )
 from trio_dynomite.native.records cimport Entry, Stamp, date_of, prefetch, stamp_as_int, stamp_from_int, value_of
-from trio_dynomite.native.sequence cimport Sequence, elements_between, length
+from trio_dynomite.native.sequence cimport Sequence, elements_between
 from trio_dynomite.native.usage cimport Usage
 from trio_dynomite.native.varints cimport Text, bytes_of, text_at, text_of
 
