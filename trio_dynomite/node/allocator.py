@@ -8,9 +8,11 @@ _OPTIONS = {"MALLOC_TRIM_THRESHOLD_": -1, "MALLOC_MMAP_THRESHOLD_": -3, "MALLOC_
 
 
 def keep_buffers() -> None:
-    """Reuse the memory of long replies. Otherwise, the kernel takes it back and clears it for each one."""
-    _set("MALLOC_MMAP_THRESHOLD_", 4 << 20)
-    _set("MALLOC_TRIM_THRESHOLD_", 16 << 20)
+    """Reuse the memory of long replies. Otherwise, the kernel takes it back and clears it for each one.
+
+    These are the highest values to which the library would raise them by itself."""
+    _set("MALLOC_MMAP_THRESHOLD_", 32 << 20)
+    _set("MALLOC_TRIM_THRESHOLD_", 64 << 20)
 
 
 def use_one_arena() -> None:
