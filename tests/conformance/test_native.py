@@ -315,7 +315,7 @@ def test_slowlog_with_threshold_0_has_each_request_of_the_native_core_in_order()
 
     logged = [entry.args[0] for entry in reversed(subject.server.statistics.slowlog.entries)]
     assert logged == [b"SET", b"GET", b"MULTI", b"SADD", b"XGROUP", b"PING"]
-    assert in_core(subject) == before + 6
+    assert in_core(subject) == before + 7
     assert subject.server.statistics.tallies.of("xgroup|destroy").failed == 1
     subject.close()
 

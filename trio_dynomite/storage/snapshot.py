@@ -40,8 +40,6 @@ from trio_dynomite.storage.store import Store
 MARK = b"TDSNAP1\n"
 FORMAT = 1
 _PAGE_RECORDS, _PAGE_BYTES = 500, 256 << 10
-_NATIVE_BYTES = 64 << 10
-"""The native core encodes so much of a slot in one step."""
 _RECORD_MAX = 3 << 30
 """Leaves room for the key and the rest of the page in a frame, whose length has 32 bits."""
 _FEW = 16
@@ -100,7 +98,7 @@ class _Writer:
         """Yield the frames of a slot."""
         records, page, size = self.store.records[slot], list[bytes](), 0
         if isinstance(self.store, NativeStore) and not self.store.is_huge(slot):
-            page, keys = self.store.encode_page(slot, _NATIVE_BYTES)
+            page, keys = self.store.encode_page(slot, _PAGE_BYTES // 4)  # so that a step stays short
             self.unsaved.difference_update(page[::2] if self.unsaved else ())
         else:
             keys = self.store.keys(slot)
