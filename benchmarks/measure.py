@@ -23,7 +23,7 @@ class Plan:
 
     seconds: float = 0.2
     """The length of one turn. It is time on the clock, so that a slower machine takes little longer."""
-    rounds: int = 3
+    rounds: int = 5
     scale: float = 1
     """Multiplies the amount of data."""
 
