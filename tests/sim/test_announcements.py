@@ -141,6 +141,20 @@ def test_jobs_that_are_stored_and_pushed_in_turns_take_two_round_trips(
     assert (found, replies[:-1:2], replies[-1]) == ([1], [1] * 20, jobs[1:])
 
 
+def test_scripts_that_push_to_declared_keys_of_one_primary_share_a_round_trip(
+    native_cluster: SimCluster,
+) -> None:
+    cluster, client = native_cluster, native_cluster.connect(HERE, QUORUM)
+    script = ["EVAL", "return redis.call('RPUSH', KEYS[1], 1)", "1", cluster.key_of(HERE, "queue")]
+    client.ask(script)
+    cluster.delay(HERE, f"{SLOW} {THIRD}", 0.02, is_one_way=True)
+
+    replies = client.send(*[script] * 10)
+    cluster.wait(0.06)
+
+    assert replies == list(range(2, 12))
+
+
 def test_only_the_pushes_behind_a_failed_write_are_skipped(cluster: SimCluster) -> None:
     jobs = [cluster.key_of(node, f"job{at}:") for at, node in enumerate((THIRD, SLOW, THIRD))]
     queue = cluster.key_of(HERE, "queue")

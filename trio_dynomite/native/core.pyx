@@ -390,20 +390,20 @@ cdef class Core:
         return self._need_on(client, replica_set, request)
 
     cdef bint _announces_too_early(self, ReplicaSet replica_set) except -1:
-        """Whether the placed write must wait for earlier ones, as in `coordinator/requests/announcements.py`."""
+        """Whether the placed write must wait for earlier ones, as in `coordinator/requests/announcements.py`.
+
+        A script counts like any write, since the core takes none that may leave its replica set."""
         cdef Command command = self.placer.asked
         cdef int announces = command.announces
-        cdef bint runs_script = command.runs_script
         if command.form == EXEC:
             for command in self.placer.queued:
-                runs_script |= command.runs_script
                 announces |= _MESSAGE if command.runs_script else command.announces
-        elif runs_script:
+        elif command.runs_script:
             announces = self.script_announces(self.placer.words)
         cdef bint has_one_kind = not announces & (announces - 1)
         if not announces or not self.unanswered & ~(announces if has_one_kind else announces & _MESSAGE):
             return False
-        if replica_set is not self.unanswered_replica_set or (runs_script and len(self.placer.replica_sets) > 1):
+        if replica_set is not self.unanswered_replica_set:
             return True
         return announces & (_TO_STREAM | _MESSAGE) and replica_set.is_away
 
@@ -428,12 +428,10 @@ cdef class Core:
         """Note that the reply to the placed write comes later."""
         cdef Command command = self.placer.asked
         cdef int kinds = command.write_kind
-        cdef bint runs_script = command.runs_script
         if command.form == EXEC:
             for command in self.placer.queued:
-                runs_script |= command.runs_script
                 kinds |= command.write_kind
-        if replica_set is self.placer.several or (runs_script and len(self.placer.replica_sets) > 1):
+        if replica_set is self.placer.several:
             replica_set = None
         self.unanswered_replica_set = (
             replica_set if replica_set is self.unanswered_replica_set or not self.unanswered else None
