@@ -33,12 +33,12 @@ from trio_dynomite.storage.saving import Saver
 from trio_dynomite.storage.store import Store
 
 DAMAGED = "snapshot.damaged"
-_SLICE_S, _WRITE_BYTES = 0.0005, 4 << 20
+_SLICE_MIN_S, _SLICE_MAX_S = 0.0005, 0.01
+"""Within these, a slice is as long as the turn before it. So a snapshot keeps its share under any load."""
+_WRITE_BYTES = 4 << 20
 _STAY_S = 0.04
 """A busy hub takes 20 ms or more whenever this task awaits. So it awaits rarely, and runs turns itself."""
 _ROOM_MIN = 1 << 20
-_LAST_SLICE_S = 0.1
-"""For the last snapshot, when no client is served any more."""
 _CATCH_UP_S, _PAUSE_S = 60.0, 0.1
 """A sync may wait for a node that is down. After this time, a snapshot is made anyway."""
 
@@ -58,6 +58,7 @@ class Snapshotter(Saver):
     _has_damaged: bool = True
     _size: int = 0
     """Of the last snapshot."""
+    _slice_s: float = _SLICE_MIN_S
     _saved: object = None
     """The store's `_state` in the last snapshot of this run."""
 
@@ -131,7 +132,7 @@ class Snapshotter(Saver):
                     state = self._state()
                 unwritten.append(b"".join(made))
                 if sum(map(len, unwritten)) < _WRITE_BYTES and time.perf_counter() < until_s:
-                    self.turn(lambda: None)
+                    self._serve()
                 else:
                     await trio.to_thread.run_sync(file.write, b"".join(unwritten))
                     unwritten, until_s = list[bytes](), time.perf_counter() + _STAY_S
@@ -165,14 +166,17 @@ class Snapshotter(Saver):
         if self.failure is not None:
             raise SnapshotError(f"the last snapshot was not written, so the one before stays: {self.failure}")
 
+    def _serve(self) -> None:
+        began_s = time.perf_counter()
+        self.turn(lambda: None)
+        self._slice_s = min(max(time.perf_counter() - began_s, _SLICE_MIN_S), _SLICE_MAX_S)
+
     def _slice(self, pieces: Iterator[bytes]) -> list[bytes]:
         began_s, made, size = time.perf_counter(), [], 0
         for piece in pieces:
             made.append(piece)
             size += len(piece)
-            if size > _WRITE_BYTES or time.perf_counter() - began_s > (
-                _LAST_SLICE_S if self._is_last else _SLICE_S
-            ):
+            if size > _WRITE_BYTES or time.perf_counter() - began_s > self._slice_s:
                 break
         self.slice_ms_max = max(self.slice_ms_max, (time.perf_counter() - began_s) * 1000)
         return made
