@@ -12,7 +12,8 @@ from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 
 pytestmark = pytest.mark.usefixtures("few_slots")
-ELEMENTS = [b"%d" % number for number in range(30)]
+ELEMENTS = [b"%d" % number for number in range(200)]
+"""More than a native function puts into a reply."""
 
 
 def asked(simulation: Simulation, name: str, level: Level, *requests: list[bytes]) -> list[Any]:
