@@ -106,7 +106,9 @@ class FailureDetector:
         if link is not None:
             link.look_at_pipe()
         attempts = peer.silent_pages if link is not None and link.awaits_page else 0
-        if link is not None and now - link.heard_s > self.rhythm.silence_s(link.longest_bytes, attempts):
+        if link is not None and self.rhythm.has_passed(
+            link.heard_s + self.rhythm.silence_s(link.longest_bytes, attempts), now
+        ):
             peer.silent_pages += link.awaits_page
             link.close(f"silent for {now - link.heard_s:.1f} s")
             if not self.gossip_view.is_alive(peer):
@@ -118,8 +120,8 @@ class FailureDetector:
             link.close(f"{link.unacked_bytes} bytes are not acknowledged, over limits.peer_output")
         elif link is not None and link.is_open:
             return link
-        elif peer.liveness is not Liveness.DOWN and (
-            now - peer.since_s > self.gossip_view.patience(peer) * self.roster.settings.down_after_s
+        elif peer.liveness is not Liveness.DOWN and self.rhythm.has_passed(
+            peer.since_s + self.gossip_view.patience(peer) * self.roster.settings.down_after_s, now
         ):
             self._declare_down(peer, "silent" if peer.is_up else peer.reason)
         return None

@@ -51,6 +51,12 @@ class Rhythm:
         self._ask_s = now_s + self.settings.heartbeat_s * (1 if keeps_step else _LEAD)
         return True
 
+    def has_passed(self, at_s: float, now_s: float) -> bool:
+        """Whether a peer's time limit has passed. If not, the next heartbeats come no later than it does."""
+        if now_s < at_s:
+            self._ask_s = min(self._ask_s, at_s)
+        return now_s >= at_s
+
     def _next_s(self, now_s: float) -> float:
         """The next heartbeat: now, if half of the interval is over and a peer pinged in this turn."""
         if now_s < (self._asked_s + self._ask_s) / 2:
