@@ -13,6 +13,18 @@ def with_cut_link(nodes="a1 b1 c1", seeds=None):
     return cluster
 
 
+@pytest.mark.parametrize("nodes", ["a1 b1 c1", "a1 a2 b1 b2 c1 c2"])
+def test_a_cut_link_is_bridged_before_either_end_is_down(nodes):
+    cluster = SimCluster.started(nodes, settings={"timeouts.down_after": 2.0, "timeouts.request": 4.0})
+    key, before = cluster.key_of("a1"), cluster.logged("peer.down")
+    cluster.wait(2)
+    cluster.cut("a1", "b1")
+
+    assert cluster.ask("b1", f"INCR {key}", within_s=1.7) == 1
+    cluster.wait(3)
+    assert cluster.logged("peer.down") == before
+
+
 def test_messages_and_blocked_commands_cross_a_cut_link():
     cluster = with_cut_link()
     key, subscriber = cluster.key_of("a1"), cluster.connect("b1")

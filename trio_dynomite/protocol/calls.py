@@ -244,7 +244,7 @@ class AllShared(NodeCall):
 
 
 class Reaches(NodeCall):
-    """Asks whether a node could pass on a tunnel to this peer."""
+    """Asks whether a node could pass on a tunnel to this peer. It asks the peer the same."""
 
     name = b"reaches"
 

@@ -2,9 +2,10 @@
 
 The link is the same as any other, so requests, replication, locks and messages need no rules of their own.
 
-1. A node asks for a tunnel only after its direct link has failed. The node in the middle must hear the peer,
-   and both halves must be direct links that have lasted for a while. So nodes that are just connecting after
-   a start or a partition open none.
+1. A node asks for a tunnel when its direct link has failed, or is silent for as long as a lease. So the
+   tunnel is there before the peer would be down, and no primary changes. The peer must answer the node in
+   the middle, and both halves must be direct links that have lasted for a while. So none opens to a node
+   that hangs, or between nodes that are just connecting after a start or a partition.
 2. A tunnel ends with either half.
 3. The direct link replaces it only after the peer has answered a **knock**. A network can accept connections
    and pass no data, and each attempt would then stall the link.
@@ -20,6 +21,7 @@ from functools import partial
 from attrs import define, field
 
 from trio_dynomite.cluster.links.acceptor import Acceptor
+from trio_dynomite.cluster.links.broadcast import Reply
 from trio_dynomite.cluster.links.link import Link
 from trio_dynomite.cluster.links.tunnel import Splice, TunnelPipe
 from trio_dynomite.cluster.liveness.peer import Liveness, Peer
@@ -48,7 +50,7 @@ class Tunnels:
 
     def __attrs_post_init__(self) -> None:
         self.roster.own.flags |= int(Ability.TUNNELS)
-        self.roster.broadcasts.listen(Reaches, lambda call: self._link_to(call.peer) is not None)
+        self.roster.broadcasts.listen_late(Reaches, self._on_reaches)
         self.roster.neighbours.holders.append(self._hold_links)
 
     # At the caller
@@ -67,8 +69,11 @@ class Tunnels:
                 self.roster.broadcasts.send(via, Reaches(peer.name), partial(self._open, peer, via))
 
     def _is_lost(self, peer: Peer) -> bool:
-        if peer.is_up or peer.refusal or self.roster.is_far(peer) or peer.is_tunnelled:
+        if peer.refusal or self.roster.is_far(peer) or peer.is_tunnelled:
             return False
+        if peer.is_up:
+            then_s = self.roster.turn.mono_s - self.roster.settings.lease_s
+            return peer.link is not None and peer.link.heard_s < then_s
         return peer.liveness is Liveness.DOWN or self._is_unanswered(peer)
 
     def _is_connecting(self, peer: Peer) -> bool:
@@ -96,6 +101,14 @@ class Tunnels:
 
     # In the middle, and at the peer
 
+    def _on_reaches(self, acceptor: Acceptor, call: Reaches, answer: Reply) -> None:
+        if call.peer == self.roster.node.name:
+            answer(True)
+        elif self._link_to(call.peer) is None:
+            answer(False)
+        else:
+            self.roster.broadcasts.send(self.roster.peers[call.peer], call, lambda its: answer(its is True))
+
     def _link_to(self, name: str) -> Link | None:
         if (peer := self.roster.peers.get(name)) is None:
             return None
@@ -107,7 +120,7 @@ class Tunnels:
         if opened.target == self.roster.node.name:
             pipe = self._add(acceptor.pipe, opened.number, acceptor.peer.name)
             pipe.handler = self.accept(pipe, opened.source)
-            self._give_up_direct(self.roster.peers.get(opened.source))
+            self._open_back(self.roster.peers.get(opened.source), acceptor.peer)
         elif (link := self._link_to(opened.target)) is not None:
             pipe = self._add(acceptor.pipe, opened.number, acceptor.peer.name)
             onward = self._dial(link, acceptor.peer.name, opened.target)
@@ -115,10 +128,11 @@ class Tunnels:
         else:
             acceptor.write(Tunnelled(opened.number, None))
 
-    def _give_up_direct(self, peer: Peer | None) -> None:
+    def _open_back(self, peer: Peer | None, via: Peer) -> None:
         """If only the way to the peer is cut, its late answers would keep the link from looking silent."""
         if peer and peer.link and peer.is_open and not peer.is_tunnelled and self._is_unanswered(peer):
             peer.link.close("it answers no ping, and calls through a tunnel")
+            self._open(peer, via, self._may_carry(via))
 
     # Everywhere
 
