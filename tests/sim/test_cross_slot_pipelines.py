@@ -137,3 +137,40 @@ def test_long_pipeline_of_scripts_that_find_their_own_keys_does_not_time_out(
     replies = client.send(*[[*script, str(at)] for at in range(130)])
     cluster.wait_until(lambda: len(replies) == 130, within_s)
     assert replies == [1] * 130
+
+
+def with_slow_links(**settings: float) -> SimCluster:
+    cluster = SimCluster.started(settings=settings)
+    cluster.delay("a1 b1 c1", "a1 b1 c1", 0.01)
+    cluster.wait(1)
+    return cluster
+
+
+def test_scripts_share_their_rounds_again_after_the_transaction_coordinator_has_died() -> None:
+    cluster = with_slow_links()
+    client, script = cluster.connect("a1"), [*TRANSFER[:2], "2", "almond", "beet", "beet"]
+    assert client.ask(script) == 1
+    cluster.cut(TXN_COORDINATOR, "a1", is_one_way=True)
+    survived = client.send(script)
+    cluster.wait(0.05)
+    cluster.kill(TXN_COORDINATOR, power=True)
+    cluster.heal()
+
+    behind = client.send(*[script] * 50)
+    cluster.wait_until(lambda: survived)
+    cluster.wait(0.5)
+
+    assert survived + behind == list(range(2, 53))
+
+
+def test_a_backlog_that_advances_fails_no_request() -> None:
+    cluster = with_slow_links()
+    cluster.ask("a1", *[f"SET link{number} link{number + 1}" for number in range(80)], "SET beet link0")
+    follow = "return redis.call('SET', KEYS[2], redis.call('GET', redis.call('GET', KEYS[2])) or 'none')"
+    start_s = cluster.now_s
+
+    replies = cluster.ask_each("a1", [["EVAL", follow, "2", "almond", "beet"]] * 80)
+
+    assert cluster.now_s - start_s > 3
+    assert replies == ["OK"] * 80
+    assert cluster.ask("a1", "GET beet") == "link80"

@@ -18,6 +18,9 @@ from attrs import define, field
 
 from trio_dynomite.turn import Turn
 
+FOR_THE_ANSWER = 1 / 40
+"""The share of its time by which another node's request ends early. Without an answer, that node could only
+report UNKNOWN."""
 _AT_ONCE_S = 1e-9
 _MEMORY_S = 5.0
 _PAUSE_S = 1.0
@@ -115,9 +118,10 @@ class Deadlines:
         return self.watch(operation, now_s, later_s) if now_s < later_s else 0.0
 
     def extend_for_self(self, operation: Operation, until_ms: float, turn: Turn) -> float:
-        """The same after a long script here, for a request that has not run. Its client's node waits at least
-        as long. `until_ms` is the client's own deadline."""
-        later_s = self.within(until_ms, turn, self.scripts.busy_s + self.request_timeout_s)
+        """The same after a long script here, for a request that has not run. Its client's node waits a
+        little longer. `until_ms` is the client's own deadline."""
+        more_s = self.request_timeout_s * (1 - FOR_THE_ANSWER)
+        later_s = self.within(until_ms, turn, self.scripts.busy_s + more_s)
         return self.watch(operation, turn.mono_s, later_s) if turn.mono_s < later_s else 0.0
 
     def may_repeat(self, since_s: float, until_ms: float, turn: Turn) -> bool:

@@ -10,7 +10,7 @@ lists a hash tag.
 
 Only scripts are pipelined: behind a script that goes to the same primary, or to the transaction coordinator
 as they do. Each names the attempt before it, and runs only if that one has succeeded there. Otherwise it is
-repeated in turn.
+repeated in turn, as after a failover, and the scripts behind it follow again.
 
 After a change of the ring, a client's waiting requests run one by one, up to the last one that may need the
 transaction coordinator now. A node returns such a request undone if a peer has routed it by another ring.
@@ -19,6 +19,7 @@ transaction coordinator now. A node returns such a request undone if a peer has 
 from __future__ import annotations
 
 from functools import partial
+from itertools import pairwise
 from math import inf
 from typing import TYPE_CHECKING
 
@@ -148,9 +149,19 @@ class Joint(Request):
         if client.joints[0] is not self:
             self.is_held = True
         elif client.are_busy:
-            client.when_idle += (self.start,)
+            client.when_idle += (self._lead,)
         else:
-            self.start()
+            self._lead()
+
+    def _lead(self) -> None:
+        """Start, and with it the held scripts that may follow. Else each would take a round of its own."""
+        joints = self.client.joints[:_PIPELINED_MAX]
+        self.start()
+        for before, joint in pairwise(joints):
+            if not (joint.is_held and joint.follows(before)) or before.is_blocking or before.reading:
+                break
+            joint.is_held = False
+            joint.start(before.attempt)
 
     def done(self, reply: bytes) -> None:
         """Pass on the reply, unless it says that the request must be repeated."""

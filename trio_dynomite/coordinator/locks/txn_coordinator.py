@@ -10,7 +10,7 @@ is returned when no request has used it for a moment.
 A request that lacks very many keys **collects** them a window at a time, and the first time, later requests
 pass it. That takes longer than a request may. So while its keys keep coming, the transaction coordinator says
 that it is busy, as during a long script, which extends the deadlines here and on the clients' nodes. It does
-the same while the trials of a script come further and further.
+the same while the trials of a script come further and further, and while a backlog advances.
 """
 
 from __future__ import annotations
@@ -74,8 +74,11 @@ _SEARCH_SHARE = 0.4
 two recalls, one after the other."""
 _AHEAD = 200
 """This many requests behind a trial are looked at."""
-_FORESEEN_MAX = 2
-"""How often a request is tried before its turn. Its keys may depend on values that are not locked yet."""
+_FORESEEN_MAX = 6
+"""How often a request is tried before its turn. Its keys may depend on values that are not locked yet, also
+those of the requests before it. A try costs a fifth of the round of locks that it may save."""
+_SLOW_SHARE = 1 / 8
+"""A request is slow after this share of the request timeout. A failover may have taken half of it before."""
 
 
 @define(eq=False)
@@ -161,6 +164,11 @@ class Job(Request):
     def is_collecting(self) -> bool:
         """Whether it locks very many keys."""
         return bool(self.asked or self.missing)
+
+    def advanced(self) -> None:
+        """Have deadlines extended if it is slow: it needs more time, or the requests behind it do."""
+        if self.post.roster.turn.mono_s - self.since_s > _SLOW_SHARE * self.post.deadlines.patience_s:
+            self.post.note_progress(self.since_s)
 
     def holds_on(self, keys: Iterable[bytes], since_s: float) -> bool:
         """Whether it was set back, has had a trial since that time, and would lose one of these keys."""
@@ -506,6 +514,7 @@ class TxnCoordinator:
         note_passed(self.router.keyspace, job.name)
         done.append((job.wait(), job, run))
         self._stay_alive(job)
+        job.advanced()
         job.args, job.keys = [], {}  # its deadline keeps this object for a while
         return True
 
@@ -570,10 +579,8 @@ class TxnCoordinator:
             keyspace = self.router.keyspace
             job.draw = Draw(keyspace.scripts.next_time_us(keyspace.now_ms), keyspace.rng.randrange(1 << 31))
             job.search = Search(now_s)
-        elif job.search is not None and depth is not None:
-            is_slow = now_s - job.since_s > self.post.deadlines.patience_s / 4  # most need no more time
-            if job.search.note(depth, now_s) and is_slow:
-                self.post.note_progress(job.since_s)
+        elif job.search is not None and depth is not None and job.search.note(depth, now_s):
+            job.advanced()
 
     def _committed(self, done: list[tuple[Waiter, Job, Run]], failure: bytes) -> None:
         for waiter, job, run in done:
