@@ -22,6 +22,8 @@ from trio_dynomite.data.stream_groups import Group, Pending
 Inverse = Callable[[], object]
 Operations = list[list[Any]]
 """The inverse of an operation on a list or stream, as values that can be stored."""
+REMOVED_MAX = 100
+"""To read more elements for the rollback log would slow down each such write."""
 _ENTRIES, _PENDING = b"entries", b"pending"
 """Operations on streams that only inverses have."""
 

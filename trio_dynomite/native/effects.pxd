@@ -2,8 +2,15 @@
 
 from libc.stdint cimport int64_t, uint8_t, uint32_t, uint64_t
 
-from trio_dynomite.native.buffers cimport Buffer
+from trio_dynomite.native.buffers cimport Buffer, Packed, read_bytes, read_signed, read_unsigned, skip
 from trio_dynomite.native.packed cimport PackedList
+from trio_dynomite.native.varints cimport Text
+
+cdef struct Encoded:  # one effect; it points into its list
+    uint64_t kind, slot, clock
+    Text key
+    Packed payload
+    int64_t expires_ms
 
 cdef class Effects(PackedList):
     cdef readonly uint64_t newest_clock
@@ -19,3 +26,17 @@ cdef class Effects(PackedList):
     cdef int head(self, int kind, int slot, const uint8_t* key, size_t key_size, uint64_t clock) except -1
 
 cpdef tuple read_effects(object body)
+
+
+cdef inline bint read_effect(Packed* data, Encoded* effect) noexcept:
+    """Read the next effect. Return False at the end, or if it is malformed."""
+    if not (
+        read_unsigned(data, &effect.kind) and read_unsigned(data, &effect.slot)
+        and read_bytes(data, &effect.key.data, &effect.key.size) and read_unsigned(data, &effect.clock)
+    ):
+        return False
+    effect.payload.at = data.at
+    if not skip(data):
+        return False
+    effect.payload.end = data.at
+    return read_signed(data, &effect.expires_ms)

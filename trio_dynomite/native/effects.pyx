@@ -15,8 +15,8 @@ from trio_dynomite.data.effect import EXPIRE as _EXPIRE
 from trio_dynomite.data.effect import PUT as _PUT
 
 from trio_dynomite.native.buffers cimport (
-    Buffer, Packed, View, add, pack_array, pack_bytes, pack_signed, pack_unsigned, read_array, read_bytes,
-    read_signed, read_unsigned, release, skip,
+    Buffer, Packed, View, add, pack_array, pack_bytes, pack_signed, pack_unsigned, read_array, read_unsigned,
+    release, skip,
 )
 from trio_dynomite.native.packed cimport PackedList
 
@@ -106,11 +106,9 @@ cpdef tuple read_effects(object body):
     cdef View view = View(body)
     cdef Packed data = view.data
     cdef const uint8_t* start
-    cdef const uint8_t* key
-    cdef size_t key_size
     cdef uint32_t size = 0, count = 0, at
-    cdef uint64_t origin = 0, number = 0, clock = 0
-    cdef int64_t expires_ms
+    cdef uint64_t origin = 0
+    cdef Encoded effect
     cdef Effects effects = Effects()
     if not (read_array(&data, &size) and size >= 2 and read_unsigned(&data, &origin)):
         raise ValueError("no origin")
@@ -120,17 +118,9 @@ cpdef tuple read_effects(object body):
         raise ValueError(f"{count} values of effects, which have 6 each")
     start = data.at
     for at in range(count // 6):
-        if not (
-            read_unsigned(&data, &number)
-            and read_unsigned(&data, &number)
-            and read_bytes(&data, &key, &key_size)
-            and read_unsigned(&data, &clock)
-            and skip(&data)
-            and read_signed(&data, &expires_ms)
-        ):
+        if not read_effect(&data, &effect):
             raise ValueError(f"effect {at} of {count // 6} is none")
-        effects.newest_clock = max(clock, effects.newest_clock)
-    effects.last_clock = clock
+        effects.last_clock, effects.newest_clock = effect.clock, max(effect.clock, effects.newest_clock)
     effects.count = count
     add(&effects.buffer, start, data.at - start)
     return origin, effects

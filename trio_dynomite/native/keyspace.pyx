@@ -23,16 +23,16 @@ from trio_dynomite.native.buffers cimport (
     Buffer, Packed, pack_array, pack_bytes, pack_signed, pack_stamp, read_array, read_bytes, read_none,
     read_signed, read_unsigned, release, skip, write_number,
 )
-from trio_dynomite.native.cell cimport is_before, is_same, read_stamp
-from trio_dynomite.native.effects cimport Effects, read_effects
+from trio_dynomite.native.cell cimport is_before, is_same
+from trio_dynomite.native.effects cimport Effects, Encoded, read_effect, read_effects
 from trio_dynomite.native.keys cimport mark_size, weight_of
-from trio_dynomite.native.merging cimport CELLS, FOREIGN, GONE, REPLICA, WHOLE, Effect, type_of
+from trio_dynomite.native.merging cimport CELLS, FOREIGN, GONE, REPLICA, WHOLE, Effect, read_packed_stamp, type_of
 from trio_dynomite.native.records cimport (
     HAS_VALUE, IS_COUNTED, IS_DATED, IS_OBJECT, Count, Date, Entry, Stamp, Sum, Table,
     count_of, date_of, digest_of, minus, mixed, plus, prefetch, read_sum, set_count, set_date, stamp_as_int,
     stamp_from_int, sum_of, sum_of_stamp, times, value_of, weight_of_origin,
 )
-from trio_dynomite.native.varints cimport Text
+from trio_dynomite.native.varints cimport bytes_of
 
 cdef enum:
     OFFSET_MAX = 1 << 29  # no string is longer
@@ -143,7 +143,7 @@ cdef bint _has_base(Table table, Entry* entry, int kind, Packed payload, Stamp p
     """Whether `missing_base` surely finds nothing. `patched` is the key's last patch in the same frame."""
     cdef bint needs_no_version = kind == EXPIRE or kind == CELLS or kind == GONE
     cdef uint32_t count = 0
-    cdef Text base
+    cdef Stamp base
     if entry == NULL or not entry.form:
         return needs_no_version
     cdef tuple record = table.record(entry) if entry.form & IS_OBJECT else None
@@ -151,12 +151,11 @@ cdef bint _has_base(Table table, Entry* entry, int kind, Packed payload, Stamp p
         return False
     if kind != PATCH and kind != COUNT:
         return needs_no_version
-    if not (read_array(&payload, &count) and read_bytes(&payload, &base.data, &base.size) and base.size == 12):
+    if not (read_array(&payload, &count) and read_packed_stamp(&payload, &base)):
         return False
     if patched.clock:
-        return is_same(read_stamp(base.data), patched)
-    cdef Stamp stamp = Stamp(entry.clock, entry.node) if record is None else stamp_from_int(record[0])
-    return is_same(read_stamp(base.data), stamp)
+        return is_same(base, patched)
+    return is_same(base, Stamp(entry.clock, entry.node) if record is None else stamp_from_int(record[0]))
 
 
 @cython.final
@@ -448,83 +447,62 @@ cdef class Keyspace:
     def missing_in(self, Effects effects not None) -> list[bytes]:
         """As `Store.missing_in`."""
         cdef Packed data = Packed(effects.buffer.data, effects.buffer.data + effects.buffer.size)
-        cdef uint64_t kind = 0, slot = 0
-        cdef const uint8_t* key = NULL
-        cdef size_t size = 0
+        cdef Encoded one
         cdef list missing = []
         cdef Entry* entry
-        while data.at < data.end:
-            read_unsigned(&data, &kind)
-            read_unsigned(&data, &slot)
-            read_bytes(&data, &key, &size)
-            for _ in range(3):
-                skip(&data)
-            if kind != <uint64_t>FLUSH and slot < <uint64_t>self.table.slot_count:
-                entry = self.table.held(<int>slot, key, size)
+        while read_effect(&data, &one):
+            if one.kind != <uint64_t>FLUSH and one.slot < <uint64_t>self.table.slot_count:
+                entry = self.table.held(<int>one.slot, one.key.data, one.key.size)
                 if entry == NULL or (entry.form & IS_OBJECT and is_on_disk((<tuple>self.table.record(entry))[4])):
-                    missing.append(key[:size])
+                    missing.append(bytes_of(one.key))
         return missing
 
     def may_have_gaps(self, Effects effects not None, uint32_t origin) -> bool:
         """As `Store.may_have_gaps`, for a table with all records."""
         cdef Packed data = Packed(effects.buffer.data, effects.buffer.data + effects.buffer.size)
-        cdef uint64_t kind = 0, slot = 0, clock = 0
-        cdef Text key
+        cdef Encoded one
         cdef Entry* entry
         cdef set replaced = set()
         cdef dict patched = {}
-        while data.at < data.end:
-            read_unsigned(&data, &kind)
-            read_unsigned(&data, &slot)
-            read_bytes(&data, &key.data, &key.size)
-            read_unsigned(&data, &clock)
-            name = key.data[:key.size]
-            if kind == <uint64_t>PUT or kind == WHOLE:
+        while read_effect(&data, &one):
+            name = bytes_of(one.key)
+            if one.kind == <uint64_t>PUT or one.kind == WHOLE:
                 replaced.add(name)
             elif name not in replaced:
-                entry = self.table.held(self.table.checked(<int>slot), key.data, key.size)
-                if not _has_base(self.table, entry, <int>kind, data, Stamp(patched.get(name, 0), origin)):
+                entry = self.table.held(self.table.checked(<int>one.slot), one.key.data, one.key.size)
+                if not _has_base(self.table, entry, <int>one.kind, one.payload, Stamp(patched.get(name, 0), origin)):
                     return True
-                if kind == <uint64_t>PATCH:
-                    patched[name] = clock
-            skip(&data)
-            skip(&data)
+                if one.kind == <uint64_t>PATCH:
+                    patched[name] = one.clock
         return False
 
     def join(self, Effects effects not None, uint32_t origin, store, apply) -> list[bytes]:
         """Merge effects with timestamps of `origin` into `store`. Return the keys with a gap.
 
         `apply` merges an effect that the core cannot handle, and returns False if it finds a gap."""
-        cdef Packed data = Packed(effects.buffer.data, effects.buffer.data + effects.buffer.size), payload
-        cdef uint64_t kind = 0, slot = 0, clock = 0
-        cdef const uint8_t* key = NULL
-        cdef size_t size = 0
-        cdef int64_t expires_ms = 0
+        cdef Packed data = Packed(effects.buffer.data, effects.buffer.data + effects.buffer.size)
+        cdef Encoded one
         cdef list gaps = []
         cdef Effect effect
+        cdef int kind, slot
         self.look_at_watchers(store)
         if self.usage is not None:
             self.now_ms = self.usage.clock.now_ms
-        while data.at < data.end:
-            read_unsigned(&data, &kind)
-            read_unsigned(&data, &slot)
-            read_bytes(&data, &key, &size)
-            read_unsigned(&data, &clock)
-            if slot >= <uint64_t>self.table.slot_count:
-                raise IndexError(slot)
-            self.note(key, size)
-            payload.at = data.at
-            skip(&data)
-            payload.end = data.at
-            read_signed(&data, &expires_ms)
-            if self._join(<int>kind, <int>slot, key, size, clock, origin, payload, expires_ms):
+        while read_effect(&data, &one):
+            if one.slot >= <uint64_t>self.table.slot_count:
+                raise IndexError(one.slot)
+            kind, slot = <int>one.kind, <int>one.slot
+            self.note(one.key.data, one.key.size)
+            if self._join(kind, slot, one.key.data, one.key.size, one.clock, origin, one.payload, one.expires_ms):
                 continue
-            effect = Effect(<int>kind, Stamp(clock, origin), payload, expires_ms, REPLICA)
-            if self.merger is not None and self.merger.merge_copy(<int>slot, Text(key, size), &effect):
+            effect = Effect(kind, Stamp(one.clock, origin), one.payload, one.expires_ms, REPLICA)
+            if self.merger is not None and self.merger.merge_copy(slot, one.key, &effect):
                 continue
-            content = _decode(payload.at[:payload.end - payload.at])
-            if not apply(slot, kind, key[:size], stamp_as_int(clock, origin), content, expires_ms):
-                gaps.append(key[:size])
+            content = _decode(one.payload.at[:one.payload.end - one.payload.at])
+            if not apply(slot, one.kind, bytes_of(one.key), stamp_as_int(one.clock, origin), content, one.expires_ms):
+                gaps.append(bytes_of(one.key))
+        if data.at < data.end:
+            raise ValueError("an effect is malformed")
         return gaps
 
     cdef int _join(
@@ -583,9 +561,9 @@ cdef class Keyspace:
         cdef const uint8_t* name = NULL
         cdef const uint8_t* piece = NULL
         cdef size_t name_size = 0, piece_size = 0
-        if not (
-            read_array(&payload, &fields) and _read_stamp(&payload, &parent) and read_bytes(&payload, &name, &name_size)
-        ):
+        if not (read_array(&payload, &fields) and read_packed_stamp(&payload, &parent)):
+            return 0
+        if not read_bytes(&payload, &name, &name_size):
             return 0
         if parent.clock != entry.clock or parent.node != entry.node:
             return 0
@@ -616,8 +594,8 @@ cdef class Keyspace:
         if not (
             read_array(&payload, &fields)
             and fields == 4
-            and _read_stamp(&payload, &base)
-            and _read_stamp(&payload, &origin)
+            and read_packed_stamp(&payload, &base)
+            and read_packed_stamp(&payload, &origin)
             and read_signed(&payload, &count.sequence)
             and count.sequence >= 0
             and read_signed(&payload, &count.total)
@@ -679,18 +657,3 @@ cdef inline bint _is_newer(
     uint64_t clock, uint32_t node, uint64_t than_clock, uint32_t than_node
 ) noexcept nogil:
     return clock > than_clock or (clock == than_clock and node > than_node)
-
-
-cdef int _read_stamp(Packed* data, Stamp* stamp) noexcept nogil:
-    """Read a timestamp of 12 bytes."""
-    cdef const uint8_t* packed
-    cdef size_t size
-    cdef int at
-    if not read_bytes(data, &packed, &size) or size != 12:
-        return 0
-    stamp[0] = Stamp(0, 0)
-    for at in range(8):
-        stamp.clock = stamp.clock << 8 | packed[at]
-    for at in range(8, 12):
-        stamp.node = stamp.node << 8 | packed[at]
-    return 1

@@ -62,6 +62,7 @@ cdef class Merger:
     cdef bint merge_copy(self, int slot, Text key, Effect* effect) except -1
 
 cdef int type_of(object body) except -1
+cdef bint read_packed_stamp(Packed* data, Stamp* stamp) noexcept
 cdef int begin_cells(Buffer* out, int type_, size_t count) except -1
 
 

@@ -18,7 +18,7 @@ from functools import partial
 import msgspec
 
 from trio_dynomite.data.containers import MemoryContainers
-from trio_dynomite.data.inverses import restore_cells, take_back
+from trio_dynomite.data.inverses import REMOVED_MAX, restore_cells, take_back
 from trio_dynomite.data.sequence import LIST, ListBody
 from trio_dynomite.data.stream import StreamBody
 
@@ -114,7 +114,7 @@ cdef inline bint _read_text(Packed* data, Text* text) noexcept:
     return read_bytes(data, &text.data, &text.size)
 
 
-cdef bint _read_stamp(Packed* data, Stamp* stamp) noexcept:
+cdef bint read_packed_stamp(Packed* data, Stamp* stamp) noexcept:
     cdef Text text
     if not _read_text(data, &text) or text.size != STAMP_SIZE:
         return False
@@ -379,7 +379,7 @@ cdef bint _merge_tally(Merger merger, Site site, Body body, Packed data) except 
     cdef Stamp base, origin
     cdef int64_t sequence = 0, total = 0
     cdef Cell cell
-    if not (_read_text(&data, &element) and _read_stamp(&data, &base) and _read_stamp(&data, &origin)):
+    if not (_read_text(&data, &element) and read_packed_stamp(&data, &base) and read_packed_stamp(&data, &origin)):
         return False
     if not (read_signed(&data, &sequence) and read_signed(&data, &total) and data.at == data.end):
         return False
@@ -445,7 +445,7 @@ cdef bint _patch(Merger merger, Site site, tuple old, Effect* effect, object rep
     cdef Packed operation = effect.payload
     cdef uint32_t count = 0
     cdef Stamp parent
-    if not (read_array(&operation, &count) and count >= 2 and _read_stamp(&operation, &parent)):
+    if not (read_array(&operation, &count) and count >= 2 and read_packed_stamp(&operation, &parent)):
         return False
     if not is_same(parent, stamp_from_int(old[0])):
         return False

@@ -3,8 +3,7 @@
 # Each checks all of its bytes first, and returns False without a change if the body's Python method must run. It adds
 # what `data/inverses.py` would make to `inverse`, unless that is None.
 
-cdef enum:
-    POPPED_MAX = 100  # as in `storage/rollback_log.py`
+cdef uint64_t POPPED_MAX = REMOVED_MAX
 
 
 cdef inline bint _is_named(Text text, const char* name) noexcept:

@@ -79,7 +79,7 @@ cdef class Placer:
             shape = UNKNOWN if command.find_keys == NULL else command.find_keys(request)
             if shape != UNKNOWN:
                 return self._place_keys(client, request) if shape == IMMEDIATE else None
-            if command is self.commands.evalsha and self._is_known_script(client, request):
+            if command is self.commands.evalsha and self.scripts and self._is_known_script(client, request):
                 return self._replica_set_of_keys(request)
         return self._replica_set_of_keys(request) if self._prepare(client, request) else None
 

@@ -45,4 +45,4 @@ cdef class Runner:
     cdef int _run_on_collection(self, Command command, Request* request, Buffer* out, int resp) except -1
     cdef int _run_for_each(self, Command command, Request* request, Buffer* out, int resp) except -1
     cdef bint _has_expiry_event(self, int slot, const uint8_t* key, size_t size) except -1
-    cdef int _call(self, ReplicaSet replica_set, Command command, Request* request, Buffer* out, int resp) except -1
+    cdef int call(self, ReplicaSet replica_set, Command command, Request* request, Buffer* out, int resp) except -1

@@ -124,7 +124,7 @@ cdef class Runner:
         elif self.keyspace.table.source is not None:
             _run_on_disk(self, replica_set, command, request, out, resp)
         elif not self.run_natively(replica_set.effects, command, request, out, resp):
-            self._call(replica_set, command, request, out, resp)
+            self.call(replica_set, command, request, out, resp)
         if command.writes and (request.last >= request.first + request.step or command.form == TRANSACTION):
             if replica_set.effects is not None:
                 replica_set.owner.batch.is_joint = True
@@ -250,7 +250,7 @@ cdef class Runner:
 
     # Python functions
 
-    cdef int _call(self, ReplicaSet replica_set, Command command, Request* request, Buffer* out, int resp) except -1:
+    cdef int call(self, ReplicaSet replica_set, Command command, Request* request, Buffer* out, int resp) except -1:
         """Let the executor run a command. In the frequent case, which has one key and no events, all that it
         would do is to set four fields."""
         cdef list args = (self.placer.words if command.form == IRREGULAR else None) or arguments_of(request)
@@ -296,7 +296,7 @@ cdef int _run_on_disk(
         runner.to_python()
         reply = runner.executor.failed(command.spec, error)
         return add(out, <const char*>reply, len(reply))
-    return runner._call(replica_set, command, request, out, resp)
+    return runner.call(replica_set, command, request, out, resp)
 
 
 cdef int _run_on_server(
@@ -314,7 +314,7 @@ cdef int _run_on_server(
         at += request.step
     try:
         if not (is_native and runner.run_natively(replica_set.effects, command, request, out, resp)):
-            runner._call(replica_set, command, request, out, resp)
+            runner.call(replica_set, command, request, out, resp)
             runner.has_news |= cache.has_others_changed()
     finally:
         if is_blind:

@@ -128,10 +128,14 @@ class Session(Paced):
             self.read_level, self.write_level = self.server.read_level, self.server.write_level
 
     @property
+    def is_cut_off(self) -> bool:
+        """Whether it needs the majority, from which this node is cut off."""
+        return self.server.majority.is_cut_off and self.write_level is not Level.DC_ONE
+
+    @property
     def must_leave(self) -> bool:
         """Whether it is to be shown the other side of a cut (`majority.py`)."""
-        needs_majority = self.write_level is not Level.DC_ONE
-        return self.server.majority.is_cut_off and needs_majority and not libraries.is_ours(self.library)
+        return self.is_cut_off and not libraries.is_ours(self.library)
 
     def follow_majority(self) -> None:
         """Begin or end the mode REDIRECTED."""

@@ -3,7 +3,7 @@
 If another primary goes on without these operations, its patches build on an earlier version. The former
 primary goes back to that version, and so needs only the patches instead of the whole value.
 
-An operation has no inverse if it removes a consumer group or more than `_REMOVED_MAX` elements, or if it is
+An operation has no inverse if it removes a consumer group or more than `REMOVED_MAX` elements, or if it is
 the node's first quorum write in a cluster at `DC_ONE`. A restart keeps 32 KB of inverses. The whole value
 also moves if the rolled-back write has replaced it or let it expire, if the former primary must ask all
 replicas, as after a change of the ring, or if a replica rolls back its copy, with four racks or more. With
@@ -22,15 +22,13 @@ from typing import Any, TypeAlias
 from attrs import define, field
 
 from trio_dynomite.data.databases import is_hidden
-from trio_dynomite.data.inverses import Operations, inverse_of, inverse_of_add, removes_more_than
+from trio_dynomite.data.inverses import REMOVED_MAX, Operations, inverse_of, inverse_of_add, removes_more_than
 from trio_dynomite.data.stamp import NODE_BITS, pack, unpack
 from trio_dynomite.protocol.frames import decode_body, encode_body
 from trio_dynomite.storage.patches import Patches
 
 Step: TypeAlias = tuple[int, int, Operations]
 """The timestamps of a version and of the one before it, and what leads back there."""
-_REMOVED_MAX = 100
-"""To read more elements for an inverse would slow down each such write."""
 _STORED_BYTES = 32 << 10
 """Each commit writes all open steps again. Inverses beyond this stay in memory."""
 _LONG = 1000
@@ -57,12 +55,12 @@ class RollbackLog:
             return None
         name = operation[0]
         if name == b"pop":  # its result saves reading the elements twice
-            return [] if operation[2] <= _REMOVED_MAX else None
+            return [] if operation[2] <= REMOVED_MAX else None
         if name == b"push":  # hot: LPUSH
             return [[b"pop", operation[1], len(operation[2])]]
         if name == b"add" and operation[3] is None:  # hot: XADD
             return inverse_of_add(body, operation[1], None)
-        return None if removes_more_than(body, operation, _REMOVED_MAX) else inverse_of(body, operation)
+        return None if removes_more_than(body, operation, REMOVED_MAX) else inverse_of(body, operation)
 
     def after(
         self, key: bytes, parent: int, stamp: int, inverse: Operations, operation: Sequence[Any], result: Any

@@ -69,10 +69,10 @@ class Pending:
     """As in `UncommittedTail`."""
     spread: Callable[[Pending], None]
     """Sends it to the replicas that are not in `sent`."""
-    preface: bytes = b""
-    """The frames that precede its own: its `ReplyRecords`, and with four racks or more a `Guard`."""
+    guard: bytes = b""
+    """With four racks or more, the frame that precedes it."""
     replies: dict[int, bytes] | None = None
-    """The parts of its `ReplyRecords`."""
+    """The parts of its `ReplyRecords`, which follow that."""
     sent: dict[Peer, tuple[Link, int]] = field(factory=dict)
     """The replicas that it was sent to, with the link and token."""
     spared: tuple[bytes, ...] = ()
@@ -145,10 +145,9 @@ class UncommittedWrites(WriteGate):
         pending = Pending(self, replica_set, batch, batch.effects, body, self._since(replica_set), spread)
         if len(replica_set.local_names) > RACKS:
             began = self.tails.terms.writing(replica_set, newest_clock(batch.effects))
-            pending.preface = Guard(began, batch.quorum_writes).encoded()
+            pending.guard = Guard(began, batch.quorum_writes).encoded()
         if batch.reply_records and batch.quorum_writes:
             pending.replies, batch.reply_records = _replies_of(batch), {}
-            pending.preface += encode(ReplyRecords.kind, pending.replies)
             self.tails.replies.add(self.roster.node.id, ReplyRecords(dict(pending.replies)))
         self._pending.setdefault(replica_set, deque()).append(pending)
         # With one replica, this node is a majority only for what it has stored.
@@ -183,8 +182,10 @@ class UncommittedWrites(WriteGate):
                 pending.sent[peer] = way
                 token = peer.view_number | QUORUM_FRAME | (JOINT if pending.batch.is_joint else 0)
                 peer.link.wait_for_storage()
-                if pending.preface:
-                    peer.link.outbox.write(pending.preface)
+                if pending.guard:
+                    peer.link.outbox.write(pending.guard)
+                if pending.replies:
+                    peer.link.outbox.write(encode(ReplyRecords.kind, pending.replies))
                 peer.link.send_effects(pending.body, batch, self.roster.node.id, pending.effects, token=token)
 
     def committed(self, last: Pending) -> None:

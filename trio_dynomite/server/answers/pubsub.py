@@ -13,7 +13,6 @@ from trio_dynomite.commands.help import documented_help
 from trio_dynomite.commands.patterns import pattern_argument
 from trio_dynomite.commands.refusals import quoted
 from trio_dynomite.errors import CommandError
-from trio_dynomite.model import Level
 from trio_dynomite.protocol.calls import AskPubSub, Publish, PublishToShard
 from trio_dynomite.protocol.replies import array, bulk, bulk_array, integer
 from trio_dynomite.server.answers.answer import Answer
@@ -83,7 +82,7 @@ def spublish(session: Session, args: list[bytes]) -> bytes | None:
 
 
 def _spread(session: Session, message: Publish, deliver: Callable[[bytes, bytes], int]) -> bytes | None:
-    if session.server.majority.is_cut_off and session.write_level is not Level.DC_ONE:
+    if session.is_cut_off:
         return nothing_done("this node is cut off from the majority and its subscribers")
     _follow_scripts(session)
     receivers, send = deliver(message.channel, message.message), session.server.audience.send
