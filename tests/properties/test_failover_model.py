@@ -3,7 +3,8 @@
 It has the rules of `coordinator/replication/uncommitted.py`, `tails.py` and `terms.py` on one replica set.
 Every transaction reads and writes the same two keys. Any majority may elect any of its members at any time,
 and any frame or answer may be late or lost. A replaced primary may go on writing. The ring and lost data are
-left out, and the numbers of terms and writes stand for their timestamps.
+left out, and the numbers of terms and writes stand for their timestamps. A primary may get a lease, and then
+answers reads alone (`leased.py`).
 
 `MODEL_SIZE=3` searches three transactions instead of two.
 """
@@ -24,6 +25,11 @@ GATE, DROP, CATCH_UP, FENCE, ROLL_BACK = RULES = (
     "one refusal is enough only from a replica that has copied the new primary",
     "a replica that accepts a late write refuses the current primary",
     "a refused write is rolled back",
+)
+FROM_ALL, COMMITTED, GRANT = LEASE_RULES = (
+    "a lease comes from all replicas, when they have no writes in doubt",
+    "a primary reads alone only when its writes are committed",
+    "nobody helps another primary before a lease has ended",
 )
 Parts = frozenset[tuple[int, int]]
 """What a node stores: (transaction, key)."""
@@ -49,6 +55,7 @@ class Node(NamedTuple):
     """The last term that has written, its primary, and its last write."""
     copied: int = -1
     """The last write after which it has copied that write's primary."""
+    has_lease: bool = False
 
 
 class State(NamedTuple):
@@ -80,7 +87,7 @@ def whole(*numbers: int) -> Parts:
 
 
 class AnomalyError(Exception):
-    """A new primary has what no single server could have."""
+    """A new primary or a read has what no single server could have."""
 
 
 @frozen
@@ -113,6 +120,19 @@ class Model:
                 )
             if self.may_send(node):
                 yield from self.repairs(state, at)
+            if node.leads and node.has_lease and (node.uncommitted is None or self.without == COMMITTED):
+                check_read(state, node.parts)
+            elif node.leads and node.leads == state.term:
+                yield from self.leasing(state, at)
+
+    def leasing(self, state: State, primary: int) -> Iterator[State]:
+        """The primary reads the others. Frames from before that are not accepted afterwards."""
+        others = [at for at in range(self.racks) if at != primary and self.without != FROM_ALL]
+        if all(self.may_send(state.nodes[at]) for at in (primary, *others)):
+            for at in others:
+                state = state.learned(primary, state.nodes[at].parts)
+                state = state.with_node(at, follows=state.term, leads=0)
+            yield state.with_node(primary, has_lease=True)
 
     def may_send(self, node: Node) -> bool:
         return node.uncommitted is None or self.without == GATE
@@ -125,6 +145,8 @@ class Model:
             parts: Parts = frozenset().union(*[state.nodes[at].parts for at in group])
             check(state, parts)
             elected = state._replace(term=state.term + 1)
+            for at in group if self.without == GRANT else range(self.racks):
+                elected = elected.with_node(at, has_lease=False)
             for at in group:
                 elected = elected.with_node(at, follows=elected.term, leads=0)
             for at in group if state.term < size else ():
@@ -194,13 +216,19 @@ def check(state: State, parts: Parts) -> None:
         raise AnomalyError(f"the transactions have no serial order: {state}")
 
 
+def check_read(state: State, parts: Parts) -> None:
+    check(state, parts)
+    if not all(state.writes[number].holders for number, _ in parts):
+        raise AnomalyError(f"a read shows a write that can be lost: {state}")
+
+
 def test_three_racks_keep_transactions_whole_and_in_order() -> None:
     states = Model(3).explore()
     print(f"{states} states")
     assert states > 1000
 
 
-@pytest.mark.parametrize("rule", RULES)
+@pytest.mark.parametrize("rule", RULES + LEASE_RULES)
 def test_the_failover_model_finds_an_anomaly_without_any_one_rule(rule: str) -> None:
     with pytest.raises(AnomalyError):
         Model(3, without=rule).explore(3 if rule == CATCH_UP else 2)

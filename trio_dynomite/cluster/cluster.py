@@ -200,6 +200,7 @@ class Cluster:
             self.cluster_id.tick()
             self.heartbeats.beat()
             self.tunnels.beat()
+        roster.grants.tick()
         self.syncs.tick()
         self.delivery.tick(list(roster.awake))
         self.members.tick()
@@ -212,6 +213,8 @@ class Cluster:
     def due_s(self) -> float:
         """When a tick has work again; a past time means as soon as possible."""
         if self.roster.own.state is not NodeState.NORMAL or not self.roster.own.data.is_complete:
+            return 0.0
+        if self.roster.grants.are_awaited:
             return 0.0
         delivers, leased_s = self.delivery.is_on, inf
         for peer in self.roster.awake:

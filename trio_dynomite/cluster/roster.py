@@ -14,6 +14,7 @@ from trio_dynomite.cluster.links.acceptor import Acceptor
 from trio_dynomite.cluster.links.broadcast import Broadcasts
 from trio_dynomite.cluster.links.link import Link
 from trio_dynomite.cluster.liveness.busy import LongScripts
+from trio_dynomite.cluster.liveness.grants import Grants
 from trio_dynomite.cluster.liveness.neighbours import Neighbours
 from trio_dynomite.cluster.liveness.own_state import OwnState
 from trio_dynomite.cluster.liveness.peer import Peer
@@ -57,9 +58,10 @@ class Roster:
     unflushed_acceptors: list[Acceptor] = field(factory=list)
     revoked: Revoked = field(factory=Revoked)
     busy: LongScripts = field(init=False)
+    grants: Grants = field(init=False)
 
     def __attrs_post_init__(self) -> None:
-        self.busy = LongScripts(self.neighbours, self.acceptors)
+        self.busy, self.grants = LongScripts(self.neighbours, self.acceptors), Grants(self)
         self.neighbours.on_woken = self._woken
 
     @property

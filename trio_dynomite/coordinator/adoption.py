@@ -135,6 +135,8 @@ class Adoption:
             roster.report_ring()
             self.cluster.syncs.let_finish(primaries)
         self.failover.replica_sets_changed()
+        for primary in dict.fromkeys(primaries):
+            roster.grants.withdraw(primary)
         self.uncommitted.ring_changed()
         self.on_adopted(held)
 

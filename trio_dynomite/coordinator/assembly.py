@@ -42,6 +42,7 @@ from trio_dynomite.coordinator.once.witness import Witness
 from trio_dynomite.coordinator.peer_calls import PeerCalls
 from trio_dynomite.coordinator.replication.comparison import Comparing
 from trio_dynomite.coordinator.replication.gate import WriteGate
+from trio_dynomite.coordinator.replication.leased import LeasedReads
 from trio_dynomite.coordinator.replication.quorum import Quorums
 from trio_dynomite.coordinator.replication.receiving import Receiver
 from trio_dynomite.coordinator.replication.reply_log import ReplyLog
@@ -165,8 +166,9 @@ def _add_requests(coordinator: Coordinator) -> None:
     comparing = Comparing(
         coordinator.replica, coordinator.cluster.horizons, *waiting, coordinator.uncommitted, router
     )
+    leased = LeasedReads(coordinator.roster, coordinator.uncommitted, lambda: coordinator.read_mono_s())
     coordinator.quorums = router.quorums = Quorums(
-        comparing, executor, forwarder, long_replies, coordinator.messages
+        comparing, executor, forwarder, long_replies, coordinator.messages, leased
     )
     coordinator.blocking = router.blocking = blocking
     coordinator.written_keys = router.written_keys = written

@@ -1,8 +1,8 @@
 """Decide where a request runs, and run it if that is here.
 
 A write runs once, on the key's ready primary, which sends the effect to the other replicas. A read runs on
-this node's copy or the nearest one; at a quorum level it compares digests first. No request overtakes an
-earlier one of its lane, or uses a locked key.
+this node's copy or the nearest one; at a quorum level it compares digests first, unless this node is the
+primary and has a lease. No request overtakes an earlier one of its lane, or uses a locked key.
 """
 
 from __future__ import annotations
@@ -138,7 +138,7 @@ class Dispatcher:
         elif replica_set.serves and not ((lanes := caller.lanes) and lanes.hold_read(replica_set)):
             if self.locked and self.locks and self.locks.recalls.holds(replica_set, spec, args, caller):
                 return None
-            if not caller.read_level:
+            if not caller.read_level or self.quorums.is_leased(replica_set, spec, caller.read_level):
                 if self.read_repair is not None:
                     self.read_repair.sample(replica_set, spec, args)
                 read = self.executor.read(spec, args, caller.resp, replica_set)

@@ -8,6 +8,7 @@ The invariants:
    reaches), each of which accepted it then, and has renewed its lease since.
 3. A replica counts a frame only if no other primary can have acted since it accepted the sender
    (`replication/receiving.py`).
+4. A primary that answers reads alone has no successor yet (`replication/leased.py`).
 
 Any two majorities share a replica. So a primary that reaches one knows every acknowledged quorum write, and
 its predecessor gets no more of them acknowledged. A primary that reaches none serves only `DC_ONE`.
@@ -120,7 +121,10 @@ class Failover:
         is_new_view = self._ends_agreements(primaries)
         self.own.view_number += is_new_view
         previous_primaries, self.own.primaries = self.own.primaries, primaries
+        replaced: dict[str | None, None] = {}
         for replica_set, primary in zip(self.table.replica_sets, primaries, strict=True):
+            if replica_set.is_replica and replica_set.succession.primary != primary:
+                replaced[replica_set.succession.primary] = None
             replica_set.succession.note_primary(primary, self.own.view_number, is_ready=replica_set.is_ready)
         self.uncommitted.primaries_changed()
         if is_new_view:
@@ -130,6 +134,8 @@ class Failover:
                 peer.unsync(unchanged)
             self.synced()
             self.roster.report_state()
+        for peer in [self.roster.peers[name] for name in replaced if name in self.roster.peers]:
+            self.roster.grants.withdraw(peer)
         for replica_set, former in zip(self.table.replica_sets, previous_primaries, strict=False):
             if replica_set.is_primary and former in self.roster.peers:
                 self._take_over(replica_set, self.roster.peers[former])

@@ -48,7 +48,7 @@ cdef class ReplicaSet:
 
     def sent(self) -> None:
         """Take note that the batch was sent, so that the next write goes into a new one."""
-        self.effects, self.quorum_writes, self.is_dirty = None, None, False
+        self.effects, self.quorum_writes, self.is_dirty, self.is_leased = None, None, False, False
         self.bundles.clear()
 
     cdef bint is_ready(self) noexcept:
@@ -103,14 +103,10 @@ cdef class Division:
     cdef int write(self, Client client, failure_of, list errors) except -1:
         """Write all replies in their order, and list the `errors`. Raises ValueError if a part has too few."""
         cdef Packed[PARTS_MAX] data
-        cdef PackedList replies
         cdef const uint8_t* reply = NULL
         cdef size_t size = 0, at = 0
-        cdef int part
         cdef Py_ssize_t known = len(errors)
-        for part in range(len(self.lists)):
-            replies = <PackedList>self.lists[part]
-            data[part] = Packed(replies.buffer.data, replies.buffer.data + replies.buffer.size)
+        _open_parts(self, data)
         while at < self.order.size:
             if self.order.data[at] == SPLIT:
                 at = self._join(at + 1, data, &client.out, failure_of, errors)
@@ -132,13 +128,10 @@ cdef class Division:
         """Refuse the held pushes that follow a failed write. All other parts have their replies."""
         cdef Packed[PARTS_MAX] data
         cdef Portion* portion = <Portion*>self.held.portions.data
-        cdef PackedList replies
         cdef const uint8_t* reply = NULL
         cdef size_t size = 0, at
         cdef int part, skipped = 0
-        for part in range(len(self.lists)):
-            replies = <PackedList>self.lists[part]
-            data[part] = Packed(replies.buffer.data, replies.buffer.data + replies.buffer.size)
+        _open_parts(self, data)
         for at in range(self.order.size):
             part = self.order.data[at]
             if part == portion.part and self.failure is not None:
@@ -205,6 +198,15 @@ cdef class Division:
                 one.at += length + 2
             add(out, start, one.at - start)
         return at
+
+
+cdef void _open_parts(Division division, Packed* data) noexcept:
+    """Point to the replies of each part."""
+    cdef Buffer* replies
+    cdef int part
+    for part in range(len(division.lists)):
+        replies = &(<PackedList>division.lists[part]).buffer
+        data[part] = Packed(replies.data, replies.data + replies.size)
 
 
 cdef int64_t _read_head(Packed* reply) except -2:

@@ -1,6 +1,6 @@
 """The core: requests go in as bytes, and replies come out."""
 
-from libc.stdint cimport int64_t, uint8_t
+from libc.stdint cimport int64_t, uint8_t, uint64_t
 
 from trio_dynomite.native.buffers cimport Buffer
 from trio_dynomite.native.clients cimport PARTS_MAX, Bundle, Client, Part, ReplicaSet
@@ -29,6 +29,8 @@ cdef class Core:
     cdef readonly list sampled  # the keys of each read that chance has chosen
     cdef public object script_announces  # `announcements.of_script`, for the arguments that nodes run
     cdef public object skipped_after  # takes a write's error, and returns that of a push behind it
+    cdef public object may_answer  # that of `LeasedReads`
+    cdef uint64_t runs  # how often it has begun to serve a client's bytes
     cdef int unanswered  # the kinds of the writes that wait, among the bytes that are being served
     cdef ReplicaSet unanswered_replica_set  # that of all of them; None if they have several
     cdef object turn, on_slow, failure_of
@@ -68,6 +70,7 @@ cdef class Core:
     cdef int _need_on(self, Client client, ReplicaSet replica_set, Request* request) except? -100
     cdef int _need_of_write(self, Client client, ReplicaSet replica_set) noexcept
     cdef int _need_of_read(self, Client client, ReplicaSet replica_set, Request* request) except? -100
+    cdef bint _is_leased(self, ReplicaSet replica_set) except -1
     cdef bint _writes_after(self, Request* request) except -1
     cdef int _take(self, Client client, ReplicaSet replica_set, int need, Request* request) except -1
     cdef int _need_of_item(self, Client client, ReplicaSet replica_set, Request* request, Item item) except? -100

@@ -203,7 +203,7 @@ cdef class Core:
         client.has_fetched = False
         while tallies.untimed:  # an exception has ended another client's lap
             (<Command>tallies.untimed.pop()).untimed = tallies.number = 0
-        self.end, self.last_write, self.unanswered = data + size, NULL, 0
+        self.end, self.last_write, self.unanswered, self.runs = data + size, NULL, 0, self.runs + 1
         client.asked_ns, tallies.lap_ns = self.now_ns, tallies.now_ns()
         self._keep_time(tallies.lap_ns)
         while at < self.end and _reply_bytes(client) <= LONG_BYTES:
@@ -469,12 +469,20 @@ cdef class Core:
             return LATER if client.read_level else AWAY  # it must see the writes that are on their way
         if asks <= 0:
             return 0 if not asks else FETCHED if replica_set.has_reader else DECLINED
+        if client.read_level == DC_QUORUM and replica_set.is_ready() and self._is_leased(replica_set):
+            return 0
         # The primary need not hold the client's next write until the read has been compared. The replicas
         # confirm both together, as they do for a transaction.
         if acks > 0 and client.read_level == client.write_level == DC_QUORUM and self._writes_after(request):
             if replica_set.owner.is_in_step:
                 return acks + OF_READS
         return ASKED
+
+    cdef bint _is_leased(self, ReplicaSet replica_set) except -1:
+        """As `LeasedReads.may_answer`. It is asked once for a client's bytes, after they have come."""
+        if replica_set.asked_in != self.runs:
+            replica_set.asked_in, replica_set.is_leased = self.runs, self.may_answer(replica_set.owner)
+        return replica_set.is_leased and not replica_set.batch_size()
 
     cdef bint _writes_after(self, Request* request) except -1:
         """Whether a write follows a request in the client's bytes."""
@@ -667,10 +675,11 @@ cdef class Core:
         cdef list bundles = replica_set.bundles if need > 0 else self.bundles
         if need == HELD:
             found = client.division.held = client.division.held or Bundle(self, replica_set.owner, need, client)
-        for bundle in bundles:
-            if need != HELD and bundle.takes(replica_set, need, client):
-                found = bundle
-                break
+        else:
+            for bundle in bundles:
+                if bundle.takes(replica_set, need, client):
+                    found = bundle
+                    break
         if found is None:
             found = Bundle(self, replica_set.owner, need, client)
             bundles.append(found)
@@ -908,12 +917,16 @@ cdef inline bint _run_short(Runner runner, ReplicaSet replica_set, Request* requ
     if command.native != NULL or command.writes or not (command.has_one_key or command.spec.may_slice):
         runner.run(replica_set, request, out, resp)
         return True
-    if runner.keyspace.table.source is None and runner.run_natively(None, command, request, out, resp):
+    cdef bint is_in_memory = runner.keyspace.table.source is None
+    if is_in_memory and runner.run_natively(None, command, request, out, resp):
         return True
     hits, misses = runner.host.hits, runner.host.misses
     runner.host.may_slice = True
     try:
-        runner.run(replica_set, request, out, resp)
+        if is_in_memory:
+            runner.call(replica_set, command, request, out, resp)
+        else:
+            runner.run(replica_set, request, out, resp)
     except LongReply:
         runner.host.hits, runner.host.misses = hits, misses
         return False

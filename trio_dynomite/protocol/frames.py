@@ -66,7 +66,8 @@ class Ability(enum.IntEnum):
     ANY_GROUPS = 1 << 20
     KEY_LOCKS = 1 << 21  # locks, and requests on keys of several primaries; all nodes of a cluster or none
     SMALL_KEYS = 1 << 25  # its strings take the memory that they take in the native core
-    TICKETS = 1 << 31  # the node records the replies to groups with a ticket (`coordinator/once/`)
+    # The node records the replies to groups with a ticket (`coordinator/once/`), and keeps its grants.
+    TICKETS = 1 << 31
     TUNNELS = 1 << 32  # the node knows tunnels (`connections/tunnels.py`) and `Numbered` calls
 
 

@@ -400,6 +400,7 @@ def native_server(server: Server) -> NativeServer | None:
 
     server.scripts.native_calls = begin_script
     core.skipped_after = lambda failure: replies.error(refusal_after(failure))
+    core.may_answer = coordinator.quorums.leased.may_answer
     core.script_announces = partial(of_script, coordinator.router)
     core.read_chance = (
         0.0 if coordinator.router.read_repair is None else coordinator.router.read_repair.chance

@@ -39,7 +39,7 @@ def test_quorum_read_includes_a_write_that_arrives_in_the_same_loop_iteration(
         if name != reader:
             node.coordinator.keyspace.store.merge(node.coordinator.keyspace.store.slot_of(b"k"), b"k", record)
     answers: list[bytes] = []
-    node, client = cluster.nodes[reader], Client(QUORUM, QUORUM, answers.append)
+    node, client = cluster.nodes[reader], Client(Level.DC_SAFE_QUORUM, QUORUM, answers.append)
 
     def turn() -> None:
         args = [b"GET", b"k"]

@@ -184,7 +184,8 @@ class Incoming:
     def _serve(self, peer: Peer, run: int) -> None:
         """Take all frames from now on. The connection replaces an older one of the same peer."""
         roster, callers = self.roster, self.callers
-        peer.called_from, self._alive_s, self._reader.frame_max = self.caller, roster.turn.mono_s, FRAME_MAX
+        peer.called_from, self._reader.frame_max = self.caller, FRAME_MAX
+        self._alive_s = peer.granted_s = roster.turn.mono_s
         callers.strangers.left(self)
         for older in [other for other in roster.acceptors if other.peer is peer]:
             older.pipe.close("replaced by a newer connection")
@@ -220,6 +221,7 @@ class Incoming:
     def _on_ping(self, acceptor: Acceptor, ping: Ping) -> None:
         callers, peer = self.callers, acceptor.peer
         self._alive_s = acceptor.pinged_s = peer.pinged_s = callers.rhythm.pinged_s = self.roster.turn.mono_s
+        peer.granted_s = peer.pinged_s
         callers.heartbeats.hear(peer, acceptor.run, ping, ping.accepts)
         if ping.stamp_ms:
             callers.timekeeper.follow_stamps(ping.stamp_ms)

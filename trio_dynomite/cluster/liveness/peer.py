@@ -47,6 +47,8 @@ class Peer(Contact):
     link: Link | None = None
     pinged_s: float = -inf
     """Monotonic time of the last ping on its connection to this node; -inf without one."""
+    granted_s: float = -inf
+    """When this node last answered a ping or HELLO of it, also on a connection that has ended."""
     busy_s: float = -inf
     """Monotonic time at which it last said that it runs a long script."""
     heard_busy_s: float = -inf

@@ -101,7 +101,8 @@ class Bundles:
     ) -> bool:
         """Answer a peer's group of reads. False: they must come one by one."""
         assert replica_set.native is not None
-        if options[0] and replica_set.compared(options[0]):
+        is_leased = options[0] is Level.DC_QUORUM and self.quorums.leased.may_answer(replica_set)
+        if options[0] and not is_leased and replica_set.compared(options[0]):
             is_possible = self.forwarder.load.has_room and replica_set.read_shortfall[options[0]] is None
             return (
                 is_possible

@@ -23,6 +23,7 @@ from trio_dynomite.coordinator.requests.internal_commands import (
     INTERNAL,
     RUNS_SCRIPTS,
     TRY_READING,
+    VERSIONS,
 )
 from trio_dynomite.coordinator.requests.request import ReplyTo, Request, over_limit
 from trio_dynomite.coordinator.requests.safe_levels import compare_keys
@@ -38,6 +39,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.execute import Executor
     from trio_dynomite.coordinator.forwarding.forward import Forwarder
     from trio_dynomite.coordinator.long_replies import LongReplies
+    from trio_dynomite.coordinator.replication.leased import LeasedReads
     from trio_dynomite.coordinator.replication.messages import Announcer, HeldMessages
     from trio_dynomite.coordinator.requests.lanes import Lanes
     from trio_dynomite.coordinator.requests.request import Caller
@@ -434,8 +436,14 @@ class Quorums:
     forwarder: Forwarder
     long_replies: LongReplies
     messages: HeldMessages
+    leased: LeasedReads
     on_lock: Callable[[ReplicaSet, CommandSpec, list[bytes], list[bytes], Caller], None] | None = None
     """Repeats a read that has met a lock, given its arguments and keys."""
+
+    def is_leased(self, replica_set: ReplicaSet, spec: CommandSpec, level: Level) -> bool:
+        """Whether a read needs no comparison. A script may list the keys of other replica sets."""
+        is_plain = level is Level.DC_QUORUM and spec is not TRY_READING and spec.name not in RUNS_SCRIPTS
+        return is_plain and self.leased.may_answer(replica_set)
 
     def read(
         self, replica_set: ReplicaSet, spec: CommandSpec, args: list[bytes], caller: Caller
@@ -552,9 +560,11 @@ class Quorums:
         """Compare replicas before answering a write that changed nothing (DEL, SETNX, a transaction that only
         reads).
 
-        They are asked even if they have acknowledged everything: this machine may have been paused, with its
-        clocks, and another node may be primary by now."""
+        They are asked even under a lease, so that no decision depends on a clock: this machine may have been
+        paused with its clocks. WATCH decides nothing."""
         if self.executor.keyspace.may_block:
+            return reply
+        if spec is VERSIONS and self.is_leased(replica_set, spec, caller.write_level):
             return reply
         is_short = replica_set.read_shortfall[caller.write_level] is not None
         if is_short and not replica_set.may_recover:

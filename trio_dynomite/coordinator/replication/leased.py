@@ -1,0 +1,57 @@
+"""Reads under a lease: a primary answers a read at `DC_QUORUM` without asking another replica.
+
+That is right if it has every acknowledged write, and a majority has every write that it shows. These rules
+ensure it, and `tests/properties/test_failover_model.py` shows that each is needed:
+
+1. All replicas accept this primary, were read, and grant it a lease. So none has a write of a former primary
+   that could still be committed.
+2. None of the primary's own writes is under way.
+3. A replica helps no other primary while this one may rely on its lease (`cluster/liveness/grants.py`).
+
+Otherwise, the read compares digests. It always does with several datacenters, at the SAFE levels, and with a
+storage server, which can lose keys unnoticed.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING
+
+from attrs import define
+
+from trio_dynomite.protocol.frames import Ability, Condition
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.roster import Roster
+    from trio_dynomite.coordinator.replication.gate import WriteGate
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
+
+_KEEPS_GRANTS, _ONLY_QUORUMS = int(Ability.TICKETS), int(Condition.ONLY_QUORUMS)
+
+
+@define(eq=False)
+class LeasedReads:
+    """Decides for the replica sets of one node."""
+
+    roster: Roster
+    uncommitted: WriteGate
+    read_mono_s: Callable[[], float]
+
+    def may_answer(self, replica_set: ReplicaSet) -> bool:
+        """Whether this node's records answer the reads that it has received so far."""
+        if not (replica_set.is_ready and replica_set.has_quorum_frames) or replica_set.batch.effects:
+            return False
+        roster, store = self.roster, self.roster.store
+        is_replicated = roster.own.flags & _ONLY_QUORUMS or replica_set.sent.acks >= replica_set.others_needed
+        if not is_replicated or self.uncommitted.is_writing(replica_set):
+            return False
+        if store.capabilities.is_remote or store.health.has_unstored:
+            return False
+        # The process may have been paused since its turn began.
+        oldest_s = max(roster.turn.mono_s, self.read_mono_s()) - roster.settings.lease_s
+        for peer in replica_set.copies:
+            # The report of a new view can overtake the last page of a sync.
+            is_current = peer.reported is not None and peer.reported[1].view_number == peer.view_number
+            if not (is_current and peer.leased_s > oldest_s and peer.flags & _KEEPS_GRANTS):
+                return False
+        return replica_set.is_stable and replica_set.is_in_step
