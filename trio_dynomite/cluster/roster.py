@@ -61,7 +61,8 @@ class Roster:
     grants: Grants = field(init=False)
 
     def __attrs_post_init__(self) -> None:
-        self.busy, self.grants = LongScripts(self.neighbours, self.acceptors), Grants(self)
+        self.busy = LongScripts(self.neighbours, self.acceptors)
+        self.grants = Grants(self.turn, self.broadcasts, self.settings.lease_s)
         self.neighbours.on_woken = self._woken
 
     @property

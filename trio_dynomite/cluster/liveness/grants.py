@@ -5,26 +5,24 @@ or its process has. No other primary can become ready without such an answer. Af
 the lease has ended already, so only a handover waits, for one round trip.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
 from attrs import define, field
 
+from trio_dynomite.cluster.links.broadcast import Broadcasts
 from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.protocol.calls import Reaches
 from trio_dynomite.protocol.frames import Ability
-
-if TYPE_CHECKING:
-    from trio_dynomite.cluster.roster import Roster
+from trio_dynomite.turn import Turn
 
 
 @define(eq=False)
 class Grants:
     """Those of one node."""
 
-    roster: Roster
+    turn: Turn
+    broadcasts: Broadcasts
+    lease_s: float
     _ends_s: dict[object, tuple[Peer, float]] = field(factory=dict)
     """For each withdrawal that is not confirmed, the former primary and the end of its lease."""
     _waiting: list[Callable[[], None]] = field(factory=list)
@@ -34,7 +32,7 @@ class Grants:
         if not former.flags & Ability.TICKETS:
             return
         withdrawal = object()
-        self._ends_s[withdrawal] = former, former.granted_s + self.roster.settings.lease_s
+        self._ends_s[withdrawal] = former, former.granted_s + self.lease_s
 
         def answered(answer: object) -> None:
             if answer is True:  # the report came before it on the same link
@@ -42,7 +40,7 @@ class Grants:
                 self.tick()
 
         if former.is_open:
-            self.roster.broadcasts.send(former, Reaches(former.name), answered)
+            self.broadcasts.send(former, Reaches(former.name), answered)
 
     def when_ended(self, act: Callable[[], None]) -> None:
         """Call `act` as soon as no former primary can rely on this node."""
@@ -52,7 +50,7 @@ class Grants:
     def tick(self) -> None:
         """Forget the leases that have ended."""
         if self._ends_s:
-            now_s, ends_s = self.roster.turn.mono_s, self._ends_s.items()
+            now_s, ends_s = self.turn.mono_s, self._ends_s.items()
             self._ends_s = {one: end for one, end in ends_s if now_s < end[1] and not end[0].was_refused}
         while self._waiting and not self._ends_s:
             self._waiting.pop(0)()

@@ -29,7 +29,6 @@ from trio_dynomite.coordinator.forwarding.group import (
 )
 from trio_dynomite.coordinator.forwarding.parts import Member, Part, Whole, spec_of, undone
 from trio_dynomite.coordinator.forwarding.unserved import may_wait, refusal, why_unserved
-from trio_dynomite.coordinator.limits.deadlines import FOR_THE_ANSWER
 from trio_dynomite.coordinator.requests import primary_reads
 from trio_dynomite.coordinator.requests.internal_commands import for_primary, may_change, only_reads
 from trio_dynomite.coordinator.requests.lanes import NO_LANES, Lane, Lanes
@@ -147,7 +146,8 @@ class Forward(Request):
     @property
     def _is_nearly_late(self) -> bool:
         forwarder = self.forwarder
-        return self.deadline_s - forwarder.turn.mono_s < forwarder.deadlines.patience_s * FOR_THE_ANSWER
+        deadlines = forwarder.deadlines
+        return self.deadline_s - forwarder.turn.mono_s < deadlines.patience_s * deadlines.FOR_THE_ANSWER
 
     def _primary(self) -> Peer | None:
         """Return the primary, if it can be asked. One that refused is asked once more, and then holds the
@@ -426,7 +426,7 @@ class Forwarder:
         request = Forward.of(caller, spec, args, waiter, replica_set=replica_set, forwarder=self)
         request.deadline_s = self.deadlines.within(request.until_ms, self.turn, request.deadline_s)
         if request.deadline_s and caller.lanes is not None and caller.lanes.is_remote:
-            request.deadline_s -= (request.deadline_s - self.turn.mono_s) * FOR_THE_ANSWER
+            request.deadline_s -= (request.deadline_s - self.turn.mono_s) * self.deadlines.FOR_THE_ANSWER
         request.begin(self.load, self.deadlines, self.turn.mono_s)
         if caller.lanes is not None:
             lanes = Lanes() if caller.lanes is NO_LANES else caller.lanes

@@ -12,15 +12,12 @@ from __future__ import annotations
 from collections import deque
 from heapq import heappop, heappush
 from math import exp, inf
-from typing import Protocol
+from typing import ClassVar, Protocol
 
 from attrs import define, field
 
 from trio_dynomite.turn import Turn
 
-FOR_THE_ANSWER = 1 / 40
-"""The share of its time by which another node's request ends early. Without an answer, that node could only
-report UNKNOWN."""
 _AT_ONCE_S = 1e-9
 _MEMORY_S = 5.0
 _PAUSE_S = 1.0
@@ -79,6 +76,10 @@ class Lateness:
 class Deadlines:
     """The deadlines of one node, in monotonic time without the time in which it was late."""
 
+    FOR_THE_ANSWER: ClassVar[float] = 1 / 40
+    """The share of its time by which another node's request ends early. Without an answer, that node could
+    only report UNKNOWN."""
+
     request_timeout_s: float
     scripts: Scripts
     lateness: Lateness = field(factory=Lateness)
@@ -120,7 +121,7 @@ class Deadlines:
     def extend_for_self(self, operation: Operation, until_ms: float, turn: Turn) -> float:
         """The same after a long script here, for a request that has not run. Its client's node waits a
         little longer. `until_ms` is the client's own deadline."""
-        more_s = self.request_timeout_s * (1 - FOR_THE_ANSWER)
+        more_s = self.request_timeout_s * (1 - self.FOR_THE_ANSWER)
         later_s = self.within(until_ms, turn, self.scripts.busy_s + more_s)
         return self.watch(operation, turn.mono_s, later_s) if turn.mono_s < later_s else 0.0
 
