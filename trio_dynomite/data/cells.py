@@ -52,6 +52,8 @@ _SMALL = 128
 _CELLS_AN_ELEMENT = 10
 """Cells at which a step of an iteration looks for each element that is wanted: many may be tombstones."""
 _TRIES = 64
+_DRAW_ON_DISK = 20
+"""Compared with a listing, a draw costs so many times more on disk than in memory."""
 _SCORE_BYTES = 8
 _hash = xxhash.xxh3_64_intdigest
 
@@ -208,7 +210,7 @@ class Cells:
             return []
         if distinct and count >= self.live:
             return self.listed()
-        if self.lists_to_draw(count if distinct else 1):
+        if self.lists_to_draw(count):
             return drawn_from(self.listed(), count, draw, distinct=distinct)
         if not distinct:
             return [self._any(draw) for _ in range(count)]
@@ -219,7 +221,7 @@ class Cells:
         return list(chosen.items())
 
     def lists_to_draw(self, count: int) -> bool:
-        """Whether all elements are listed to draw so many different ones."""
+        """Whether all elements are listed to draw so many."""
         return self.live <= _SMALL or count * 2 > self.live
 
     def _any(self, draw: Draw) -> Element:
@@ -246,8 +248,7 @@ class Cells:
     def on(self, containers: Containers) -> "PythonCells":
         """Copy the cells to other containers."""
         body = PythonCells(self.kind, containers)
-        for element, cell in self.cells.items():
-            body.put(element, cell)
+        body.load(dict(chain.from_iterable(self.cells.portions())))
         body.made = self.made
         return body
 
@@ -327,16 +328,19 @@ class PythonCells(Cells):
         elif cell[EXPIRES] or (old is not None and old[EXPIRES]):
             self._date(element, old, cell)
 
+    def lists_to_draw(self, count: int) -> bool:
+        """As in `Cells`."""
+        return super().lists_to_draw(count * _DRAW_ON_DISK if self.containers.is_ordered else count)
+
     def load(self, cells: dict[bytes, CompactCell]) -> None:
-        """Fill an empty body in memory with these cells."""
-        assert isinstance(self.cells, Buckets)
+        """Fill an empty body with these cells."""
         if self.kind == HASH and len(cells) <= _SMALL:
             cells = {shared(element): cell for element, cell in cells.items()}
         hashes = [*map(_hash, cells)]
         self.cells.load(cells, hashes)
         terms = [hashed * _digest(cell) for hashed, cell in zip(hashes, cells.values(), strict=True)]
         self.sum = sum(terms)
-        if len(cells) > PARTS_FROM:
+        if len(cells) > PARTS_FROM and isinstance(self.cells, Buckets):
             self._divide(zip(hashes, terms, strict=True))
         dead = [len(name) for name, cell in cells.items() if type(cell) is tuple and cell[VALUE] is None]
         self.dead, self.dead_size = len(dead), sum(dead)
@@ -346,6 +350,10 @@ class PythonCells(Cells):
             for element, cell in cells.items():
                 if type(cell) is tuple and cell[EXPIRES]:
                     self._date(element, None, cell)
+        elif self._scores is not None:
+            full = zip(cells, map(full_cell, cells.values()), strict=True)
+            scores = [(score_of(cell), member) for member, cell in full if cell[VALUE] is not None]
+            self._scores = self.containers.order("scores", scores)
 
     def _divide(self, terms: Iterable[tuple[int, int]]) -> None:
         """Make the partial sums from the hash (or place) and the term of each cell."""

@@ -33,6 +33,9 @@ class CellMap(Protocol):
     def get(self, element: bytes) -> Record | None:
         """Return the cell of `element`."""
 
+    def load(self, cells: dict[bytes, CompactCell], hashes: Iterable[int]) -> None:
+        """Fill an empty map with these cells; `hashes` are those of their elements."""
+
     def items(self) -> Iterator[tuple[bytes, Record]]:
         """Iterate over elements and cells."""
 

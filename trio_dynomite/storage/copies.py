@@ -3,6 +3,7 @@
 from typing import Any
 
 from trio_dynomite.data.cells import HASH, SET, Cells, PythonCells, score_of
+from trio_dynomite.data.compact_cells import compact
 from trio_dynomite.data.containers import Containers
 from trio_dynomite.data.merge import pack_body, unpack_body
 from trio_dynomite.data.record import COUNTS, EXPIRES, Record, text, with_body, written
@@ -37,8 +38,7 @@ def _drafted(body: Cells, stamp: int, containers: NativeBodies) -> Cells:
 
 def _copied_cells(body: Cells, stamp: int) -> Cells:
     new = PythonCells(body.kind)
-    for element, old in body.listed():
-        new.put(element, written(stamp, _value(body, old), old[EXPIRES]))
+    new.load({name: compact(written(stamp, _value(body, old), old[EXPIRES])) for name, old in body.listed()})
     new.made = stamp
     return new
 

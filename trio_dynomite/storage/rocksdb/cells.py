@@ -12,10 +12,10 @@ from itertools import islice
 from xxhash import xxh3_64_digest
 
 from trio_dynomite.data.buckets import PLACE_MASK, Page
-from trio_dynomite.data.compact_cells import CompactCell, compact, full_cell
+from trio_dynomite.data.compact_cells import CompactCell, full_cell
 from trio_dynomite.data.record import VALUE, Record
 from trio_dynomite.data.uses import ALL, Places
-from trio_dynomite.storage.codec import PLAIN, decode_record, encode_record
+from trio_dynomite.storage.codec import decode_cell, decode_record, encode_cell, encode_record
 from trio_dynomite.storage.rocksdb.disk import FIRST_CHUNK, Area, Pair, Range
 from trio_dynomite.storage.rocksdb.recent import UNKNOWN
 from trio_dynomite.storage.rocksdb.sparse import SIZE_MIN, SPARSE
@@ -80,6 +80,16 @@ class DiskCells:
         self._recent.written(key, cell)
         self._sparse.written(self._prefix, key, cell, self.size)
 
+    def load(self, cells: dict[bytes, CompactCell], hashes: Iterable[int]) -> None:
+        """Fill a new map, of whose keys nothing is stored or remembered."""
+        prefix, self.size = self._prefix, len(cells)
+        self._area.put_all(
+            {
+                prefix + (hashed & PLACE_MASK).to_bytes(_PLACE_BYTES) + element: encode_cell(cell)
+                for (element, cell), hashed in zip(cells.items(), hashes, strict=True)
+            }
+        )
+
     def __delitem__(self, element: bytes) -> None:
         key = self._key(element)
         if self._at(key) is None:
@@ -107,10 +117,7 @@ class DiskCells:
     def _portions(self) -> Iterator[list[tuple[bytes, CompactCell]]]:
         at = len(self._prefix) + _PLACE_BYTES
         for pairs in self._written().chunks(first=self._first_chunk()):
-            yield [
-                (key[at:], b"\0" + data[1:] if data[0] == PLAIN else compact(decode_record(data)))
-                for key, data in pairs
-            ]
+            yield [(key[at:], decode_cell(data)) for key, data in pairs]
 
     def _find_live(self) -> Iterator[list[tuple[bytes, CompactCell]]]:
         """Like `_portions`, and keep the live cells if they are few."""

@@ -72,8 +72,7 @@ class DiskContainers:
         letter, encode, decode = _CODECS[name]
         front = self._fronts.get(name, b"")
         order = DiskOrder(self._area(letter), self.sizes.get(name, 0), encode, decode, front)
-        for value in values:
-            order.add(value)
+        order.load(values)
         return order
 
     def sequence(self) -> DiskSequence:

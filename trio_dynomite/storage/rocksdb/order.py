@@ -12,7 +12,7 @@ RocksDB would step over them in every read.
 """
 
 from bisect import bisect_right
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from itertools import accumulate, islice
 from math import copysign
 from typing import Any
@@ -29,6 +29,10 @@ _MINUS = b"-"
 
 Value = tuple[Any, bytes]
 """A score or expiry time, and its element."""
+
+
+def _mark(zero: float) -> bytes:
+    return b"" if copysign(1, zero) > 0 else _MINUS
 
 
 class DiskOrder:
@@ -77,10 +81,16 @@ class DiskOrder:
             self._first = next(self.islice(0, 1))
         return self._first
 
+    def load(self, values: Iterable[Value]) -> None:
+        """Fill a new order. Its bounds stay those of the area."""
+        pairs = {self._key(value): b"" if value[0] else _mark(value[0]) for value in values}
+        self._area.put_all(pairs)
+        self.size += len(pairs)
+
     def add(self, value: Value) -> None:
         """Add a value."""
         key = self._key(value)
-        self._area.put(key, b"" if value[0] or copysign(1, value[0]) > 0 else _MINUS)
+        self._area.put(key, b"" if value[0] else _mark(value[0]))
         self.size += 1
         if self.size == 1:
             self._first, self._low, self._high = value, key, key + b"\0"
