@@ -40,10 +40,11 @@ USUAL = [
     request(b"PSETEX", KEYS, st.just(b"1000"), FEW_VALUES),
     request(b"SETEX", KEYS, st.just(b"100000"), FEW_VALUES),
     request(b"SET", KEYS, FEW_VALUES, SET_OPTIONS),
-    *[request(name, some(KEYS, 1)) for name in (b"MGET", b"DEL", b"EXISTS")],
+    *[request(name, some(KEYS, 1)) for name in (b"MGET", b"DEL", b"EXISTS", b"WATCH")],
     request(b"MSET", KEYS, FEW_VALUES, KEYS, FEW_VALUES),
+    request(b"UNWATCH"),
 ]
-"""What has a native function."""
+"""What has a native function, or a shortcut."""
 OF_STRINGS = st.lists(
     st.sampled_from([*USUAL * 12, *STRINGS, *GENERIC]).flatmap(lambda drawn: drawn), min_size=1, max_size=20
 )
@@ -81,6 +82,12 @@ FEATURES = {
     "a user with globs": (["ACL SETUSER u on >pw +@all ~[ac]* %W~b db=0"], ["AUTH u pw"]),
 }
 """What another client sends first, and what the client itself does."""
+MODES = {
+    "its own tracking": ([], ["HELLO 3", "CLIENT TRACKING on", "MGET a b"]),
+    "its own tracking of a prefix": ([], ["HELLO 3", "CLIENT TRACKING on BCAST PREFIX a"]),
+    "its own WATCH": ([], ["WATCH a b"]),
+}
+"""The same, for modes in which the core leaves more to Python."""
 EXPIRING = st.sampled_from([[], ["SET a 1 PX 10500", "SET b 2 PX 1"], ["SET a 1", "SET b 2 PX 8000"]])
 """The conversation begins after 10 s. So keys are about to expire, or have expired long ago or just now."""
 
@@ -95,8 +102,8 @@ def outcome(
             asked(subject, client, f"SELECT {database}")
         asked(subject, wire, *first)
         subject.passed_ms = 10_000
-        asked(subject, other, *FEATURES[feature][0])
-        asked(subject, wire, *FEATURES[feature][1])
+        for client, commands in zip((other, wire), (FEATURES | MODES)[feature], strict=True):
+            asked(subject, client, *commands)
         said = []
         for piece in pieces:
             said.append(replies(subject, wire, [piece]))
@@ -114,7 +121,7 @@ def outcome(
     cuts=CUTS,
     resp=st.sampled_from([2, 3]),
     database=st.sampled_from([0, 0, 7]),
-    feature=st.sampled_from(list(FEATURES)),
+    feature=st.sampled_from([*FEATURES, *MODES]),
     first=EXPIRING,
     partitioner=st.sampled_from(["slots", "murmur", "md5"]),
     limits=st.sampled_from([Limits(), Limits(), Limits(bulk=302), Limits(bulk=100, multibulk=10)]),
@@ -131,6 +138,24 @@ def test_node_behaves_the_same_with_and_without_the_native_core(
     pieces += [data[start:end] for start, end in pairwise(sorted(places | {0, len(data)}))]
     with_core, without = [
         outcome(NativeSubject(is_native, partitioner, limits), feature, database, first, pieces)
+        for is_native in (True, False)
+    ]
+    assert with_core == without
+
+
+@pytest.mark.usefixtures("few_slots")
+@settings_for(100)
+@given(
+    requests=st.lists(
+        st.one_of(*USUAL) | st.sampled_from([(b"MULTI",), (b"EXEC",), (b"WATCH", b"a")]), max_size=20
+    ),
+    database=st.sampled_from([0, 7]),
+    mode=st.sampled_from(["nothing", "a user with prefixes", *MODES]),
+    first=EXPIRING,
+)
+def test_requests_that_come_singly_behave_the_same_with_and_without_the_core(requests, database, mode, first):
+    with_core, without = [
+        outcome(NativeSubject(is_native), mode, database, first, [*map(encoded, requests)])
         for is_native in (True, False)
     ]
     assert with_core == without
@@ -219,6 +244,37 @@ def test_native_core_still_runs_commands_on_keys_that_a_feature_does_not_concern
 
     assert said == b"+OK\r\n:6\r\n$1\r\n6\r\n:1\r\n:1\r\n+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:3\r\n:1\r\n"
     assert in_core(subject) == before + 9
+    subject.close()
+
+
+@pytest.mark.usefixtures("few_slots")
+@pytest.mark.parametrize(("other_writes", "result"), [("SET b 5", b"*1\r\n:2\r\n"), ("SET a 5", b"*-1\r\n")])
+def test_native_core_runs_a_watch_cycle_up_to_its_exec(other_writes: str, result: bytes) -> None:
+    subject = NativeSubject(True)
+    other, wire = subject.connect(), subject.connect()
+    asked(subject, other, "SET a 1")
+    before = in_core(subject)
+
+    said = asked(subject, wire, "WATCH a", "GET a", "MULTI", "INCR a")
+    asked(subject, other, other_writes)
+
+    assert (said, in_core(subject)) == (b"+OK\r\n$1\r\n1\r\n+OK\r\n+QUEUED\r\n", before + 5)
+    assert asked(subject, wire, "EXEC") == result
+    subject.close()
+
+
+@pytest.mark.usefixtures("few_slots")
+def test_native_core_tracks_reads() -> None:
+    subject = NativeSubject(True)
+    other, wire = subject.connect(), subject.connect()
+    asked(subject, wire, "HELLO 3", "CLIENT TRACKING on", "GET a")
+    before = in_core(subject)
+
+    assert asked(subject, wire, "GET b") == b"_\r\n"
+    assert asked(subject, other, "SET b 1") == b"+OK\r\n"
+
+    assert heard(wire) == b">2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\nb\r\n"
+    assert in_core(subject) == before + 2
     subject.close()
 
 

@@ -84,6 +84,22 @@ def test_a_write_that_changes_nothing_runs_once() -> None:
     assert (calls(cluster.info("a1"), "hdel"), in_python(cluster)) == (2, 1)
 
 
+def test_core_publishes_while_no_other_node_has_subscribers() -> None:
+    cluster = SimCluster.started()
+    near, far, publisher = cluster.connect("a1"), cluster.connect("b1"), cluster.connect("a1")
+    near.ask("HELLO 3")
+    far.ask("HELLO 3")
+    near.send("SUBSCRIBE news")
+    cluster.wait(1.0)
+    before = in_python(cluster)
+
+    assert (publisher.ask("PUBLISH news 1"), in_python(cluster)) == (1, before)
+    far.send("SUBSCRIBE news")
+    cluster.wait(0.1)
+    assert (publisher.ask("PUBLISH news 2"), in_python(cluster)) == (2, before + 1)
+    assert [[message[-1] for message in one.pushed[1:]] for one in (near, far)] == [["1", "2"], ["2"]]
+
+
 def test_script_of_a_discarded_transaction_is_not_kept() -> None:
     cluster = SimCluster.started()
 
@@ -106,6 +122,7 @@ def test_primary_that_is_cut_off_confirms_nothing(requests: list[str], errors: l
     cluster = SimCluster.started()
     cluster.wait(1.0)
     key = cluster.key_of("a1")
+    cluster.connect("a1", ONE).send(f"SET {{{key}}}open 1")  # so its lease answers no read
     cluster.isolate("a1")
 
     assert asked(cluster, QUORUM, *[one.format(key) for one in requests]) == errors

@@ -44,6 +44,11 @@ class Client:
     is_declined: bool
     is_held: bool
     is_closed: bool
+    is_watching: bool
+    is_tracking: bool
+    is_queueing: bool
+    is_subscribed: bool
+    remember: Callable[[list[bytes]], None] | None
     until_ms: float
     resp: int
     read_level: int

@@ -432,6 +432,6 @@ cdef class Client:
 
     def close(self) -> None:
         """Drop all work: the connection has ended."""
-        self.is_closed, self.is_free, self.rest, self.resume = True, False, None, None
+        self.is_closed, self.is_free, self.rest, self.resume, self.remember = True, False, None, None, None
         self.clear()
         release(&self.start)

@@ -28,6 +28,8 @@ class Core:
     read_chance: float
     sampled: list[list[bytes]]
     skipped_after: Callable[[bytes], bytes]
+    shortcut: Callable[[Any, Client, list[bytes]], bytes | None]
+    may_answer: Callable[[Any], bool]
     bundles: list[Bundle]
     resumed: list[Client]
 
@@ -43,6 +45,7 @@ class Core:
     def serve(self, client: Client, data: bytes, now_ms: int, mono_s: float) -> bool: ...
     def resume(self, clients: list[Client], fail: Callable[[Any, Exception], None]) -> list[Client]: ...
     def deliver(self) -> None: ...
+    def push(self, client: Client, message: bytes) -> bool: ...
     def take_bundles(self) -> list[Bundle]: ...
     def read(
         self, replica_set: ReplicaSet, requests: PackedList, resp: int, bundle: Bundle | None

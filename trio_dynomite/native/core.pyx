@@ -29,7 +29,7 @@ from trio_dynomite.native.records cimport IS_COUNTED, IS_OBJECT, Entry, count_of
 from trio_dynomite.native.requests cimport Request, arguments_of, pack_request, read_packed, read_request
 from trio_dynomite.native.ring cimport Place
 from trio_dynomite.native.running cimport Runner
-from trio_dynomite.native.table cimport EXEC, MULTI, PING, REGULAR, TRANSACTION, Command
+from trio_dynomite.native.table cimport EXEC, MULTI, PING, REGULAR, SESSION, TRANSACTION, Command
 from trio_dynomite.native.tallies cimport Tallies
 
 from trio_dynomite.commands.long_replies import LongReply
@@ -45,6 +45,7 @@ cdef enum:
     DC_QUORUM = 1
     UNKNOWN_BYTES = 1 << 12  # the size that is assumed for a reply that is not made yet
     AHEAD = 64  # requests whose records are fetched together
+    PUSHED_BYTES = 1 << 16  # more unsent messages are left to Python, which limits them
     GROUP_BYTES = 4 * LONG_BYTES  # with more replies, the reads of a group go on one by one, within their limits
 
 cdef int _MESSAGE = MESSAGE, _TO_STREAM = TO_STREAM
@@ -52,6 +53,8 @@ cdef int64_t _AHEAD_NS = 10_000_000
 """How long after the beginning of Python's turn the core may go on. Only Python checks the node's leases."""
 cdef int64_t _DRIFT_MS = 2
 """If the two clocks have moved apart by more, the wall clock has leapt or the machine has slept."""
+
+include "modes.pxi"
 
 
 @cython.final
@@ -160,6 +163,17 @@ cdef class Core:
             client.write_replies()
             self.tallies.answered(client, <int64_t>(<double>self.turn.mono_s * 1e9))
 
+    def push(self, Client client not None, bytes message not None) -> bool:
+        """Send a message with a client's replies. Return False if Python must send it; those replies go first."""
+        if not client.is_free or client.out.size + len(message) > PUSHED_BYTES:
+            client.hand_over()
+            self.runner.has_news = True
+            return False
+        if not client.out.size:
+            self.answered.append(client)
+        add(&client.out, <const char*>message, len(message))
+        return True
+
     # Requests of clients
 
     cdef int receive(self, Client client, const uint8_t* data, size_t size) except -1:
@@ -206,18 +220,27 @@ cdef class Core:
         self.end, self.last_write, self.unanswered, self.runs = data + size, NULL, 0, self.runs + 1
         client.asked_ns, tallies.lap_ns = self.now_ns, tallies.now_ns()
         self._keep_time(tallies.lap_ns)
-        while at < self.end and _reply_bytes(client) <= LONG_BYTES:
+        while at < self.end and _reply_bytes(client) <= LONG_BYTES and not client.is_subscribed:
             if client.item_max is not None:
                 item = read_item(at, self.end, client.item_max, &request, &wanted)
                 if item == OTHER or self.show is not None or not client.session.user.is_all:
                     break
             elif not read_request(at, self.end, &request):
-                wanted = self.placer.wanted(at, self.end)
+                wanted = 0 if client.is_queueing else self.placer.wanted(at, self.end)  # Python looks for its EXEC
                 break
-            replica_set = (
-                self.placer.place_items(client, &request) if item == SEVERAL else self.placer.place(client, &request)
-            )
+            if not client.is_queueing:
+                replica_set = (
+                    self.placer.place_items(client, &request) if item == SEVERAL
+                    else self.placer.place(client, &request)
+                )
             asked = self.placer.asked
+            if client.is_queueing or _is_for_session(asked, &request, self.end):
+                if tallies.number:
+                    tallies.lap(client, lap if tallies.number == 1 else NULL, at - lap)
+                if not _answer_in_session(self, client, at, &request):
+                    break
+                at = lap = request.end
+                continue
             if asked is not None and asked.form == MULTI:
                 replica_set = self.placer.place_transaction(client, &request, self.end)
             may_block = replica_set is None and asked is not None and asked.find_keys != NULL
@@ -235,6 +258,8 @@ cdef class Core:
                 continue
             if replica_set is None:
                 need = 0 if _is_ping(client, asked, &request) else DECLINED
+            elif client.is_watching or client.is_tracking:
+                need = _need_in_mode(self, client, asked, replica_set, &request)
             elif item == ONE:
                 need = self._need(client, replica_set, &request)
                 need = DECLINED if may_block and need == AWAY else need
@@ -265,6 +290,8 @@ cdef class Core:
                 tallies.untimed.pop()  # Python counts it
                 asked.untimed, tallies.number, need = 0, 0, DECLINED
                 break
+            elif client.remember is not None and not asked.writes:
+                _remember(client, &request)
             at = request.end
             if is_alone:
                 tallies.lap(client, lap, at - lap)

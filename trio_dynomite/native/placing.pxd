@@ -35,7 +35,7 @@ cdef class Placer:
     cdef bint may_wait_for(self, size_t size) noexcept
     cdef ReplicaSet replica_set_of(self, const uint8_t* name, size_t size)
     cdef ReplicaSet _place(self, Client client, Command command, Request* request)
-    cdef bint _is_within_limits(self, Request* request) noexcept
+    cdef bint is_within_limits(self, Request* request) noexcept
     cdef int _name_keys(self, Client client, Request* request) except -1
     cdef int _prepare(self, Client client, Request* request) except -1
     cdef ReplicaSet _replica_set_of_keys(self, Request* request)

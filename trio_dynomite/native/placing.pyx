@@ -63,7 +63,7 @@ cdef class Placer:
         cdef Shape shape
         request.command, self.words = <PyObject*>command, None
         if client is not None and client.item_max is None:
-            if command.is_internal or not self._is_within_limits(request):
+            if command.is_internal or not self.is_within_limits(request):
                 return None
         if command.form == REGULAR:
             request.first, request.step = command.first, command.step
@@ -92,7 +92,7 @@ cdef class Placer:
         cdef bint can_run = False
         cdef Place place
         cdef int at
-        if client.rights is not None or keyspace.table.source is not None or not self._is_within_limits(request):
+        if client.rights is not None or keyspace.table.source is not None or not self.is_within_limits(request):
             return None
         if keyspace.usage is not None and keyspace.usage.excess() > 0:
             return None  # the key might be evicted first
@@ -138,7 +138,7 @@ cdef class Placer:
         """Whether an incomplete request of this size is surely within `limits.client_input`."""
         return size + 3 * ARGUMENTS_MAX * self.argument_bytes <= min(self.input_max, WAITED_BYTES)
 
-    cdef bint _is_within_limits(self, Request* request) noexcept:
+    cdef bint is_within_limits(self, Request* request) noexcept:
         """Whether Python's parser would accept a request, too."""
         cdef int at
         if <size_t>(request.end - request.args[0]) > self.bulk_max:

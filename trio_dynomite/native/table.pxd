@@ -13,6 +13,7 @@ cdef enum:
 cdef enum Form:
     REGULAR  # its keys are in fixed places
     IRREGULAR  # Python finds its keys, and may give it another form
+    SESSION  # its session may answer it at once
     PING
     MULTI
     EXEC

@@ -11,6 +11,7 @@ cdef enum:
     NAME_MAX = 32
 
 _FORMS = {"ping": PING, "multi": MULTI, "exec": EXEC, "\0transaction": TRANSACTION}
+_FORMS |= dict.fromkeys(["publish", "unwatch", "watch"], SESSION)
 _MANY = {"SUM": SUM, "GATHER": ARRAY, "SCATTER": ALL}
 
 

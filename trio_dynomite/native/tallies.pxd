@@ -29,6 +29,7 @@ cdef class Tallies:
     cdef int64_t now_ns(self) except? -1
     cdef int count(self, Command command) except -1
     cdef int lap(self, Client client, const uint8_t* alone, size_t size) except -1
+    cdef int count_requests(self, Client client, int number) except -1
     cdef int took(self, Client client, Command command, Request* request, int64_t ns) except -1
     cdef int _add(self, Command command, int calls, double usec) except -1
     cdef void answered(self, Client client, int64_t now_ns) noexcept

@@ -58,11 +58,16 @@ cdef class Tallies:
             command.untimed = 0
         if alone != NULL and ns >= self.slow_ns:
             self.slow.append((client.session, alone[:size], ns / 1e9))
+        self.count_requests(client, self.number)
+        self.lap_ns, self.number = now_ns, 0
+        return 0
+
+    cdef int count_requests(self, Client client, int number) except -1:
+        """Count requests of a client, but not their commands."""
         if not client.requests:
             self.active.append(client)
-        client.requests += self.number
-        client.asked += self.number
-        self.lap_ns, self.number = now_ns, 0
+        client.requests += number
+        client.asked += number
         return 0
 
     cdef int took(self, Client client, Command command, Request* request, int64_t ns) except -1:

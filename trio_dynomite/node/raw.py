@@ -27,6 +27,7 @@ from trio_dynomite.membership.messages import cluster_head
 from trio_dynomite.model import NodeState
 from trio_dynomite.node.coordinator_factory import build_coordinator, gossip_settings, in_memory
 from trio_dynomite.protocol.requests import Limits
+from trio_dynomite.server import shortcuts
 from trio_dynomite.server.answers.client import listing
 from trio_dynomite.server.answers.config import reload
 from trio_dynomite.server.answers.info.command import info_for_script
@@ -174,6 +175,8 @@ def assemble(
         server.session_kind = PassthroughSession
     listing.listen(server)
     server.native = native_server(server)
+    if server.native is not None:
+        server.native.core.shortcut = shortcuts.answer
     gossip = make_gossip(
         Member.of(coordinator.node, now_ms, coordinator.own.state),
         [Member.of(peer.node, 0) for peer in roster.peers.values()],

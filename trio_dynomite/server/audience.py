@@ -94,6 +94,16 @@ class Audience:
 
     # The subscribers of peers
 
+    @property
+    def is_only_here(self) -> bool:
+        """Whether `send` would send nothing."""
+        unsure = [self._deaf.get(one.name) != one.run or self._is_unheard(one) for one in self.roster.awake]
+        return not (self.listening or any(unsure))
+
+    def _is_unheard(self, peer: Peer) -> bool:
+        """Whether it may have given up its connection to this node, and confirmed a subscription since."""
+        return peer.is_open and peer.pinged_s < self.roster.turn.mono_s - self.roster.settings.lease_s
+
     def send(
         self,
         call: NodeCall,
@@ -105,12 +115,10 @@ class Audience:
         roster = self.roster
         listening = [roster.peers[name] for name in self.listening if name in roster.peers]
         peers = dict.fromkeys(filter(only, listening))
-        heard_s = roster.turn.mono_s - roster.settings.lease_s
         for peer in filter(only, roster.awake):
             if self._deaf.get(peer.name) != peer.run:
                 peers[peer] = None
-            elif peer.is_open and peer.pinged_s < heard_s:
-                # It may have given up its connection to this node, and confirmed a subscription since.
+            elif self._is_unheard(peer):
                 roster.broadcasts.send(peer, call)
         for peer in peers:
             peer.use()

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 NAME_DATABASES = frozenset(["copy", "move"])
 _FORMS = (AS, IN, MOVE, TRANSACTION, items.GET, items.SET, items.MG, items.MS)
 """What nodes send each other in the place of a client's requests."""
-_WITHOUT_KEYS = (b"ping", b"multi", b"exec")
+_OF_SESSIONS = (b"ping", b"multi", b"exec", b"publish", b"unwatch", b"watch")
 
 
 def is_on_keys(spec: CommandSpec) -> bool:
@@ -39,7 +39,7 @@ def core_commands() -> Commands:
     from trio_dynomite.native.table import Command, Commands  # compiled, or not
 
     children = [spec for specs in SUBCOMMANDS.values() for spec in specs.values() if is_on_keys(spec)]
-    others = {*_WITHOUT_KEYS, *[spec.name.partition("|")[0].encode() for spec in children]}
+    others = {*_OF_SESSIONS, *[spec.name.partition("|")[0].encode() for spec in children]}
     specs = [spec for name, spec in SPECS.items() if is_on_keys(spec) or name in others]
     commands = [
         Command(spec, is_regular=_is_regular(spec), is_internal=False, is_quick=spec.name.encode() in QUICK)

@@ -138,6 +138,13 @@ class NativeServer:
         """Let the loop serve a client after this turn, if Python has nothing more to do for it."""
         self._served[session] = client
 
+    def push(self, client: Client, message: bytes) -> bool:
+        """Let the core send a message, if it has the client's socket. If not, it gets that later."""
+        if self.core.push(client, message):
+            return True
+        self._served[client.session] = client
+        return False
+
     def _resume(self, session: Paced, client: Client) -> None:
         """Go on with the bytes that the core has kept."""
         data = client.take_rest()

@@ -172,8 +172,9 @@ class Outbox:
         if self._pushed is not None:
             self._pushed.append(data)
         elif not self.is_closing:
-            if self.client is not None and self.client.is_free:
-                self.client.hand_over()  # another client's tracking redirects to this one
+            native = self.server.native
+            if native is not None and self.client is not None and native.push(self.client, data):
+                return
             queue = self._queue
             if not queue or (len(queue) == 1 and queue[0].blocks):
                 self.pipe.write(data)

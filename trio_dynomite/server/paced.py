@@ -115,7 +115,7 @@ class Paced(Outbox):
     def _is_busy(self) -> bool:
         """Whether Python has requests of it, or must see the next ones."""
         is_waiting = self._queue or self._is_put_off or self.pending_reads or self.lanes.are_busy
-        return bool(is_waiting or self._last_words is not None or self.lanes.is_watching or self.is_closing)
+        return bool(is_waiting or self._last_words is not None or self.is_closing)
 
     @property
     def is_blocked(self) -> bool:

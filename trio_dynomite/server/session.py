@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Callable
+from functools import partial
 from time import perf_counter
 from typing import TYPE_CHECKING
 
@@ -31,7 +32,16 @@ from trio_dynomite.protocol.replies import is_failure
 from trio_dynomite.protocol.requests import Limits, RequestReader
 from trio_dynomite.server import current_functions, failures, guards, libraries, peer_users, permission
 from trio_dynomite.server.lua import for_nodes
-from trio_dynomite.server.modes import GATED, MONITORED, QUIET, REDIRECTED, SKIPPING, TRACKING
+from trio_dynomite.server.modes import (
+    GATED,
+    MONITORED,
+    MULTI,
+    QUIET,
+    REDIRECTED,
+    SKIPPING,
+    SUBSCRIBED,
+    TRACKING,
+)
 from trio_dynomite.server.outbox import Place
 from trio_dynomite.server.paced import QUEUE_MAX, TURN_BYTES, Paced
 from trio_dynomite.server.pubsub import NONE, Subscriptions
@@ -46,6 +56,8 @@ if TYPE_CHECKING:
 
 _CHANGED = RUNS_SCRIPTS | {"copy", "move"}
 """Commands that other nodes are given in another form, in whatever database."""
+_CORE_MODES = GATED | MULTI | SUBSCRIBED | TRACKING
+"""The modes that the native core knows (`native/modes.pxi`)."""
 _HALF_CLOSE_S = 0.25
 """A client that closes later than this after a blocking command has given up, and must take nothing."""
 _SHORT = 32
@@ -182,6 +194,14 @@ class Session(Paced):
         client.resp, client.until_ms = self.resp, self.lanes.until_ms
         client.prefix = prefix_of(self.database) if self.database else None
         client.rights = None if self.user.is_all else self.server.native.rights_of(self.user, self.database)
+        self.describe_modes(client)
+
+    def describe_modes(self, client: Client) -> None:
+        """Tell the native core its modes."""
+        tracking, table = self.tracking, self.server.tracking
+        client.is_watching, client.is_queueing = self.lanes.is_watching, self.transaction is not None
+        client.is_subscribed, client.is_tracking = bool(self.modes & SUBSCRIBED), tracking is not None
+        client.remember = partial(table.remember_keys, self) if tracking and tracking.remembers else None
 
     def requests_in(self, data: bytes) -> list[list[bytes]]:
         """Parse requests that the native core has run."""
@@ -252,11 +272,13 @@ class Session(Paced):
     @property
     def is_plain(self) -> bool:
         """Whether the native core may run its next request: none is pending, and no mode needs Python."""
-        return not (
-            (self.modes and (self.modes != GATED or self.user is self.server.users.stranger))
-            or self._is_busy
-            or self.reader.is_within
-        )
+        return not ((self.modes and self._needs_python) or self._is_busy or self.reader.is_within)
+
+    @property
+    def _needs_python(self) -> bool:
+        if self.modes & ~_CORE_MODES or self.user is self.server.users.stranger:
+            return True
+        return self.tracking is not None and (self.tracking.no_loop or self.tracking.caching is not None)
 
     def take_start(self, most: int) -> bytes:
         """As in `Paced`."""
@@ -268,7 +290,7 @@ class Session(Paced):
         return 0 if found is None else found.end()
 
     @property
-    def _is_late(self) -> bool:
+    def is_late(self) -> bool:
         """Whether the deadline that the client has set for its writes has passed."""
         return self.lanes.until_ms <= self.server.coordinator.turn.steady_ms
 
@@ -300,7 +322,7 @@ class Session(Paced):
         server, queue, joints = self.server, self._queue, self.lanes.joints
         coordinator, timed_s, started = server.coordinator, server.statistics.tallies.timed_s, perf_counter()
         spec_of, locate, submit_to = QUICK.get, coordinator.table.locate, coordinator.router.submit_to
-        is_special, first_renamed = self.modes or server.modes or self._is_late, self._first_renamed
+        is_special, first_renamed = self.modes or server.modes or self.is_late, self._first_renamed
         counts: dict[str, int] = {}
         last: CommandSpec | None = None
         since = size_out = number = 0
@@ -332,7 +354,7 @@ class Session(Paced):
                     self._put_off(commands[number:], waits_for)
                     break
                 reply = self.run(args)
-                is_special, first_renamed = self.modes or server.modes or self._is_late, self._first_renamed
+                is_special, first_renamed = self.modes or server.modes or self.is_late, self._first_renamed
             if reply is None:
                 if last is not None and last.write:
                     self.unanswered.add(last.write_kind, replica_set)
@@ -428,7 +450,7 @@ class Session(Paced):
         except CommandError as error:
             return self._unless_muted(guards.refuse_malformed(self, args, str(error)))
         kinds = guards.writes(self, spec) if spec.write or spec.name == "exec" else 0
-        if kinds and self._is_late:
+        if kinds and self.is_late:
             self.write_failed(kinds, replies.error(guards.LATE))
             return self._unless_muted(guards.refuse(self, spec, guards.LATE))
         if not modes:

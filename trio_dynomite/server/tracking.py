@@ -209,9 +209,10 @@ class TrackingTable:
     def remember(self, session: Session, spec: CommandSpec, args: list[bytes]) -> None:
         """`session` reads the keys of a command, if that is one that reads."""
         if may_read(spec):
-            self._remember(session, spec.keys(args))
+            self.remember_keys(session, spec.keys(args))
 
-    def _remember(self, session: Session, keys: list[bytes]) -> None:
+    def remember_keys(self, session: Session, keys: list[bytes]) -> None:
+        """`session` has read these keys."""
         readers = self.readers
         for key in keys:
             readers.setdefault(key, set()).add(session.id)
@@ -236,7 +237,7 @@ class TrackingTable:
         if self._script_of is not None:
             self._saw_script = True
             if "readonly" in spec.flags:
-                self._remember(self._script_of, spec.keys(args))
+                self.remember_keys(self._script_of, spec.keys(args))
         if self._late_scripts and "readonly" in spec.flags:
             self._remember_late(spec.keys(args))
 
@@ -247,9 +248,9 @@ class TrackingTable:
                 self._late_scripts.pop(session, None)
             elif session.modes & GATED:  # the script may be another user's
                 user = acting(self.server.users, session.user)
-                self._remember(session, [key for key in keys if user.may_know_of(database, key)])
+                self.remember_keys(session, [key for key in keys if user.may_know_of(database, key)])
             else:
-                self._remember(session, keys)
+                self.remember_keys(session, keys)
 
     def ran(
         self, session: Session, spec: CommandSpec, args: list[bytes], mark: Mark, *, is_answered: bool
@@ -287,7 +288,7 @@ class TrackingTable:
         kept = [key for key in map(key_of, own) if may_have_read and session.id in readers.get(key, ())]
         self._notified.update(own)
         self._notify(dict.fromkeys(own), session.id)
-        self._remember(session, kept)
+        self.remember_keys(session, kept)
 
     def invalidate_all(self, session: Session) -> None:
         """Tell one client to drop all keys."""

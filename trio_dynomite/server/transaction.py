@@ -84,10 +84,15 @@ class Transaction:
     database: int = 0
     """The database of its next command."""
 
+    @staticmethod
+    def size_of(args: list[bytes]) -> int:
+        """Return the approximate memory of a request."""
+        return sum(map(len, args)) + len(args) * ARGUMENT_BYTES
+
     def add(self, spec: CommandSpec, args: list[bytes]) -> None:
         """Queue a request."""
         self.requests.append((spec, args))
-        self.size += sum([len(arg) + ARGUMENT_BYTES for arg in args])
+        self.size += self.size_of(args)
         self.writes |= spec.write_kind
         self.spreads = self.spreads or spec.routing is Routing.KEYSPACE
 

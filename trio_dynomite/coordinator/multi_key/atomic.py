@@ -154,9 +154,7 @@ def versions(router: Router, keys: list[bytes], caller: Caller) -> bytes | None:
     Until its transaction, the caller reads from primaries, since another copy may be older than the version.
     """
     if caller.lanes is not None:
-        for replica_set in replica_sets_of(router, keys):
-            caller.lanes.of(replica_set)
-        caller.lanes.is_watching = True
+        caller.lanes.watch(replica_sets_of(router, keys))
     return scatter.submit(router, VERSIONS, [VERSIONS.name.encode(), *keys], caller)
 
 

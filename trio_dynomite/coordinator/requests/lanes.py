@@ -200,6 +200,12 @@ class Lanes(dict["ReplicaSet", Lane]):
             lane = self[replica_set] = Lane(replica_set, self)
         return lane
 
+    def watch(self, replica_sets: list[ReplicaSet]) -> None:
+        """Note that the client watches keys there. Requests look at its lanes only if it has one."""
+        for replica_set in replica_sets:
+            self.of(replica_set)
+        self.is_watching = True
+
     def hold(self, replica_set: ReplicaSet) -> bool:
         """Whether a request on `replica_set` must follow earlier ones, or wait."""
         return self.of(replica_set).is_busy or bool(self.former)

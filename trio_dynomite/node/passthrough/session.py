@@ -205,7 +205,7 @@ class PassthroughSession(Session):
         server, coordinator = self.server, self.server.coordinator
         if self.modes or server.modes or self.lanes.are_busy or self.pending_reads or self.read_level:
             return False
-        if self._is_late:
+        if self.is_late:
             return False
         return coordinator.load.in_flight < coordinator.load.in_flight_max and not coordinator.load.is_high
 

@@ -63,18 +63,14 @@ def discard(session: Session, args: list[bytes]) -> bytes:
 
 def watch(session: Session, args: list[bytes]) -> bytes | None:
     """WATCH key [key…]: wait for the versions of the keys, because later reads must not be older."""
-    names = dict.fromkeys([name_of(session.database, key) for key in args[1:]])
-    keys = [name for name in names if session.watched.get(name, _UNSEEN) == _UNSEEN]
-    if not keys:
+    if not (keys := unwatched(session, args)):
         return OK
-    refuse_too_many(session, keys)
 
     def noted(reply: bytes) -> bytes:
-        session.watched_weight += weight([key for key in keys if key not in session.watched])
         if is_error(reply):
-            session.watched.update(dict.fromkeys(keys, _UNSEEN))
+            note_versions(session, keys, [_UNSEEN] * len(keys))
             return UNCONFIRMED if reply.startswith(b"-UNKNOWN") else reply
-        session.watched.update(zip(keys, versions_in(reply), strict=True))
+        note_versions(session, keys, versions_in(reply))
         return OK
 
     coordinator = session.server.coordinator
@@ -87,6 +83,20 @@ def watch(session: Session, args: list[bytes]) -> bytes | None:
         return noted(reply)
     place = session.stall()
     return None
+
+
+def unwatched(session: Session, args: list[bytes]) -> list[bytes]:
+    """Return the names in a WATCH that have no version yet. Raises CommandError if they are too many."""
+    names = dict.fromkeys([name_of(session.database, key) for key in args[1:]])
+    if keys := [name for name in names if session.watched.get(name, _UNSEEN) == _UNSEEN]:
+        refuse_too_many(session, keys)
+    return keys
+
+
+def note_versions(session: Session, keys: list[bytes], versions: list[int]) -> None:
+    """Watch keys that have these versions now."""
+    session.watched_weight += weight([key for key in keys if key not in session.watched])
+    session.watched.update(zip(keys, versions, strict=True))
 
 
 def unwatch(session: Session, args: list[bytes]) -> bytes:
