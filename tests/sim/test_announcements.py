@@ -319,7 +319,7 @@ def test_a_push_does_not_outlive_a_write_to_its_own_primary(
 ) -> None:
     job, client = cluster.key_of(SLOW, "job"), cluster.connect(HERE, level)
     cluster.pause(SLOW)
-    cluster.wait(1)
+    cluster.wait(0.9)
 
     if gap_s:
         send(client, "SET JOB 1", job)

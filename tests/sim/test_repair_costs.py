@@ -94,7 +94,7 @@ def by_a_sync(cluster: SimCluster, kind: str) -> None:
 
 def by_a_read(cluster: SimCluster, kind: str) -> None:
     cluster.isolate("b1")
-    assert cluster.ask("a1", "EXISTS k") == 1
+    assert cluster.ask("a1", "EXISTS k", level="DC_SAFE_QUORUM") == 1
 
 
 def by_a_gap(cluster: SimCluster, kind: str) -> None:
