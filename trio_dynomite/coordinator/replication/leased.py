@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
 _KEEPS_GRANTS, _ONLY_QUORUMS = int(Ability.TICKETS), int(Condition.ONLY_QUORUMS)
+_CANNOT_STORE = int(Condition.NO_WRITES | Condition.NO_ACKS)
 
 
 @define(eq=False)
@@ -53,5 +54,7 @@ class LeasedReads:
             # The report of a new view can overtake the last page of a sync.
             is_current = peer.reported is not None and peer.reported[1].view_number == peer.view_number
             if not (is_current and peer.leased_s > oldest_s and peer.flags & _KEEPS_GRANTS):
+                return False
+            if peer.flags & _CANNOT_STORE:  # a crash could take back what it has
                 return False
         return replica_set.is_stable and replica_set.is_in_step
