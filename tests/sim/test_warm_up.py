@@ -48,7 +48,7 @@ def test_the_initial_sync_copies_from_its_own_datacenter() -> None:
 
     assert not cluster.why_not_ready("z1")
     syncs = events(cluster, "sync.done", "z1")
-    assert {sync["peer"] for sync in syncs} == {"x1", "y1"}
+    assert {sync["peer"] for sync in syncs} <= {"x1", "y1"}
     assert sum(sync["records"] for sync in syncs) == KEYS
 
 

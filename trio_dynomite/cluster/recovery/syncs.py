@@ -195,6 +195,8 @@ class Syncs:
                 roster.log(
                     "sync.dropped", peer=peer.name, records=ended.peer_horizons.dropped, why="collected since"
                 )
+            if ended.records:
+                roster.log("sync.done", peer=peer.name, records=ended.records)
             if complete and peer.link is link:
                 self._note_synced(peer, ended)
 
@@ -242,8 +244,6 @@ class Syncs:
         ended.note_read()
         agreed = enumerate(ended.primaries) if ended.ring_digest == roster.own.ring.digest else ()
         peer.agreed = frozenset(number for number, primary in agreed if primary == roster.node.name)
-        if ended.records:
-            roster.log("sync.done", peer=peer.name, records=ended.records)
         if roster.coordinator.table.is_changing:  # quorums may have waited for this previous replica
             roster.coordinator.failover.replica_sets_changed(peer)
         roster.coordinator.failover.synced()
