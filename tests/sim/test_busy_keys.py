@@ -95,7 +95,8 @@ def test_a_quorum_read_finds_a_member_that_one_replica_has_lost(
 ) -> None:
     cluster = with_large_set(has_core=has_core)
     add_member_but_on(cluster, stale)
-    assert cluster.ask(reader, "SCARD k") == SIZE + 1
+    level = "DC_SAFE_QUORUM" if stale == PRIMARY else "DC_QUORUM"  # under its lease, a primary trusts itself
+    assert cluster.ask(reader, "SCARD k", level=level) == SIZE + 1
 
 
 def test_a_quorum_read_of_several_shards_finds_a_member_that_its_node_has_lost() -> None:

@@ -48,7 +48,7 @@ def test_two_empty_nodes_wait_for_the_replica_that_hangs(end: str, keys: str, do
     check(
         f"""
         pause a1; set timeouts.down_after {down_after_s} b1 c1; restart b1 c1; wait 6
-        expect-waiting b1 {SILENT} (a1); {end}; expect-keys b1 {keys} DC_QUORUM; end
+        expect-waiting b1 {SILENT} (a1); {end}; wait 0.5; expect-keys b1 {keys} DC_QUORUM; end
         """,
         storage="memory",
     )

@@ -11,8 +11,11 @@ def written_in_the_previous_ring() -> Outcome:
     """Let b1 and c1 acknowledge writes before they hear that c2 has replaced c1."""
     outcome = check("add c2 replaces='c1'; start c2; end", seeds="a1 b1 c1")
     cluster = outcome.stage.cluster
+    cluster.delay("a1 c2", "b1 c1", 0.3, is_one_way=True)  # only a1 hears that c2 has its copy
     cluster.wait_until(lambda: "c2" in cluster.replicas("a1", "k"), every_s=0.0005)
-    return outcome.then("isolate a1 c2; wait 1.7; write b1")
+    outcome.then("isolate a1 c2; wait 1.7; write b1")
+    cluster.delay("a1 c2", "b1 c1", 0, is_one_way=True)
+    return outcome
 
 
 def test_one_previous_replica_with_the_write_is_enough() -> None:
