@@ -6,6 +6,7 @@ the lease has ended already, so only a handover waits, for one round trip.
 """
 
 from collections.abc import Callable
+from math import inf
 
 from attrs import define, field
 
@@ -17,42 +18,50 @@ from trio_dynomite.turn import Turn
 
 
 @define(eq=False)
+class _Withdrawal:
+    ends_s: float
+    """When the former primary relies on its lease no more."""
+
+
+@define(eq=False)
 class Grants:
     """Those of one node."""
 
     turn: Turn
     broadcasts: Broadcasts
     lease_s: float
-    _ends_s: dict[object, tuple[Peer, float]] = field(factory=dict)
-    """For each withdrawal that is not confirmed, the former primary and the end of its lease."""
+    _unconfirmed: dict[Peer, _Withdrawal] = field(factory=dict)
+    """The last withdrawal from each former primary, until that knows it."""
     _waiting: list[Callable[[], None]] = field(factory=list)
+    _readers: set[str] = field(factory=set)
+    """The peers that have synced with this node. Others cannot rely on it."""
 
     def withdraw(self, former: Peer) -> None:
         """Note that this node has just reported a view in which a peer is primary no more."""
-        if not former.flags & Ability.TICKETS:
+        if not (former.flags & Ability.TICKETS and former.name in self._readers):
             return
-        withdrawal = object()
-        self._ends_s[withdrawal] = former, former.granted_s + self.lease_s
+        withdrawal = self._unconfirmed[former] = _Withdrawal(former.granted_s + self.lease_s)
 
         def answered(answer: object) -> None:
             if answer is True:  # the report came before it on the same link
-                self._ends_s.pop(withdrawal, None)
+                withdrawal.ends_s = -inf
                 self.tick()
 
         if former.is_open:
             self.broadcasts.send(former, Reaches(former.name), answered)
 
-    def when_ended(self, act: Callable[[], None]) -> None:
-        """Call `act` as soon as no former primary can rely on this node."""
-        self._waiting.append(act)
+    def answer_sync(self, reader: Peer, send: Callable[[], None]) -> None:
+        """Call `send` as soon as no former primary can rely on this node."""
+        self._readers.add(reader.name)
+        self._waiting.append(send)
         self.tick()
 
     def tick(self) -> None:
         """Forget the leases that have ended."""
-        if self._ends_s:
-            now_s, ends_s = self.turn.mono_s, self._ends_s.items()
-            self._ends_s = {one: end for one, end in ends_s if now_s < end[1] and not end[0].was_refused}
-        while self._waiting and not self._ends_s:
+        for former, withdrawal in list(self._unconfirmed.items()):
+            if self.turn.mono_s >= withdrawal.ends_s or former.was_refused:
+                del self._unconfirmed[former]
+        while self._waiting and not self._unconfirmed:
             self._waiting.pop(0)()
 
     @property

@@ -93,7 +93,7 @@ class RecordServer:
             self.roster.coordinator.uncommitted.hold_page(
                 self.acceptor.peer,
                 page,
-                partial(self.roster.grants.when_ended, partial(self._write_page, page)),
+                partial(self.roster.grants.answer_sync, self.acceptor.peer, partial(self._write_page, page)),
                 partial(self.acceptor.frames.take, asked),
             )
 

@@ -26,8 +26,8 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.replication.gate import WriteGate
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
-_KEEPS_GRANTS, _ONLY_QUORUMS = int(Ability.TICKETS), int(Condition.ONLY_QUORUMS)
-_CANNOT_STORE = int(Condition.NO_WRITES | Condition.NO_ACKS)
+_KEEPS_GRANTS = int(Ability.TICKETS)
+_NO_ACKS, _ONLY_QUORUMS = int(Condition.NO_ACKS), int(Condition.ONLY_QUORUMS)
 
 
 @define(eq=False)
@@ -55,6 +55,6 @@ class LeasedReads:
             is_current = peer.reported is not None and peer.reported[1].view_number == peer.view_number
             if not (is_current and peer.leased_s > oldest_s and peer.flags & _KEEPS_GRANTS):
                 return False
-            if peer.flags & _CANNOT_STORE:  # a crash could take back what it has
+            if peer.flags & _NO_ACKS:  # a crash could take back what it has
                 return False
         return replica_set.is_stable and replica_set.is_in_step
