@@ -49,7 +49,7 @@ def test_switch_master_is_published_under_the_master_names_that_clients_use() ->
     cluster.pass_time(0.3)
 
     change = f"{FIRST} 1 {SECOND} 1".encode()
-    heard = [decoded(message)[2] for message in subscriber.wire.sent]
+    heard = [message[2] for message in decoded(b"*3\r\n" + b"".join(subscriber.wire.sent))]
     assert heard == [name + b" " + change for name in (b"mymaster", b"trio-dynomite", b"shop")]
     assert client("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "shop") == [SECOND.encode(), b"1"]
     assert client.raw("SENTINEL", "CKQUORUM", "shop").startswith(b"+OK 2 usable")

@@ -78,7 +78,7 @@ def compare(simulation: Simulation, type_: str) -> None:
 
 
 def read(simulation: Simulation, type_: str) -> None:
-    simulation.ask(STALE, Level.DC_QUORUM, *TYPES[type_][2])
+    simulation.ask(STALE, Level.DC_SAFE_QUORUM, *TYPES[type_][2])
 
 
 Way = Callable[[Simulation, str], None]
