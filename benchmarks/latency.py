@@ -1,6 +1,7 @@
 """Measure requests a second and their latency: one node, and three racks at a quorum, beside Valkey."""
 
 from collections.abc import Iterator, Mapping, Sequence
+from itertools import product
 
 from benchmarks import servers
 from benchmarks.fill import VALUE_BYTES, strings
@@ -20,6 +21,8 @@ COMMANDS: Mapping[str, Words] = {
 ALONE = "One request at a time"
 BUSY = f"{CONNECTIONS} connections"
 PIPELINED = f"{CONNECTIONS} connections, pipelines of 16"
+LARGER = ", ten times the keys"
+"""Added to the name of a load."""
 Results = Mapping[tuple[str, str], Sequence[Sample]]
 """Our result and Valkey's, by load and command."""
 
@@ -44,13 +47,13 @@ def measure(plan: Plan) -> Figures:
 
 
 def _compare(both: Sequence[Sequence[Server]], plan: Plan) -> Iterator[tuple[tuple[str, str], list[Sample]]]:
-    keys = plan.scaled(KEYS)
-    for first, *_ in both:
-        Site([first.port]).fill(strings(keys, VALUE_BYTES))
-    for load in (ALONE, BUSY, PIPELINED):
-        for command, words in COMMANDS.items():
+    for size, times, loads in (("", 1, (ALONE, BUSY, PIPELINED)), (LARGER, 10, (ALONE, PIPELINED))):
+        keys = times * plan.scaled(KEYS)
+        for first, *_ in both:
+            Site([first.port]).fill(strings(keys, VALUE_BYTES))
+        for load, (command, words) in product(loads, COMMANDS.items()):
             sides = [Side(some, _work(load, words, some[0].port, keys)) for some in both]
-            yield (load, command), take_turns(sides, plan.longer())
+            yield (load + size, command), take_turns(sides, plan.longer())
 
 
 def _work(load: str, words: Words, port: int, keys: int) -> Work:
