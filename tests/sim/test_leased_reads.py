@@ -2,6 +2,8 @@
 
 import pytest
 
+from trio_dynomite.cluster.liveness import grants
+from trio_dynomite.coordinator.replication import leased
 from trio_dynomite.testing.sim_client import ErrorReply
 from trio_dynomite.testing.sim_cluster import SimCluster
 
@@ -12,8 +14,17 @@ def with_key(has_core, nodes="a1 b1 c1", **options):
     cluster = SimCluster.started(nodes, has_core=has_core, **options)
     key = cluster.key_of("a1")
     assert cluster.ask("a1", f"SET {key} old") == "OK"
-    cluster.wait(0.5)
+    keep_reading(cluster, key)
     return cluster, key
+
+
+def keep_reading(cluster, key):
+    """Return the time of each of the last reads. They keep the lease."""
+    times = []
+    for _ in range(25):
+        cluster.wait(0.02)
+        times.append(seconds_of(cluster, "a1", f"GET {key}"))
+    return times[5:]
 
 
 def seconds_of(cluster, node, *commands, level="DC_QUORUM"):
@@ -23,12 +34,13 @@ def seconds_of(cluster, node, *commands, level="DC_QUORUM"):
 
 
 def test_a_read_at_the_primary_waits_for_no_replica(has_core):
-    cluster, key = with_key(has_core, "a1 a2 b1 b2 c1 c2")
-    cluster.delay("a1", "b1 c1", 0.03)
+    cluster, key = with_key(has_core, "a1 a2 b1 b2 c1 c2", settings={"timeouts.peer_idle": 60.0})
+    cluster.delay("a1", "b1 c1", 0.01)
+    cluster.ask("a2", f"SET {key} old")  # it wakes the link to a1
 
-    assert seconds_of(cluster, "a1", f"GET {key}") < 0.03
-    assert seconds_of(cluster, "a2", f"GET {key}", f"GET {key}") < 0.03
-    assert seconds_of(cluster, "a1", f"GET {key}", level="DC_SAFE_QUORUM") > 0.06
+    assert max(keep_reading(cluster, key)) < 0.01
+    assert seconds_of(cluster, "a2", f"GET {key}", f"GET {key}") < 0.01
+    assert seconds_of(cluster, "a1", f"GET {key}", level="DC_SAFE_QUORUM") > 0.02
 
 
 @pytest.mark.parametrize("level", ["DC_ONE", "DC_QUORUM"])
@@ -58,18 +70,13 @@ def test_a_primary_that_was_paused_and_replaced_returns_no_old_value(has_core):
     assert isinstance(replies[0], ErrorReply)
 
 
-def test_a_handover_waits_for_the_lease_of_a_primary_that_has_not_heard_of_it(has_core):
-    settings = {"timeouts.down_after": 6.0, "timeouts.request": 8.0}
-    cluster, key = with_key(has_core, storage="rocksdb", settings=settings)
-    _, stand_in, _ = cluster.replicas("a1", key)
-    cluster.crowd_storage("a1")
-    cluster.wait(3)
-    assert cluster.ask(stand_in, f"SET {key} old") == "OK"
-    cluster.wait(0.1)
-    cluster.isolate(stand_in)
-    assert cluster.ask(stand_in, f"GET {key}") == "old"
-    cluster.crowd_storage("a1", 0)
-    cluster.wait_until(lambda: cluster.where("a1", key)["leader"] == "a1")
+def test_a_primary_that_is_refused_but_alive_returns_no_old_value(has_core, monkeypatch):
+    for module in (grants, leased):
+        monkeypatch.setattr(module, "READ_LEASE_S", 0.3)  # the simulated failover takes 0.1 s anyway
+    cluster, key = with_key(has_core)
+    client, start_s = cluster.connect("a1"), cluster.now_s
+    cluster.reject("a1")
 
-    assert cluster.ask("a1", f"SET {key} new") == "OK"
-    assert cluster.ask(stand_in, f"GET {key}") != "old"
+    assert cluster.ask("b1", f"SET {key} new") == "OK"
+    assert cluster.now_s - start_s < 0.4
+    assert client.ask(f"GET {key}") != "old"

@@ -5,6 +5,7 @@ from typing import Any
 
 import pytest
 
+from trio_dynomite.cluster.liveness.grants import READ_LEASE_S
 from trio_dynomite.testing.sim_client import ErrorReply
 from trio_dynomite.testing.sim_cluster import QUORUM, SimCluster
 
@@ -122,8 +123,8 @@ def test_primary_that_is_cut_off_confirms_nothing(requests: list[str], errors: l
     cluster = SimCluster.started()
     cluster.wait(1.0)
     key = cluster.key_of("a1")
-    cluster.connect("a1", ONE).send(f"SET {{{key}}}open 1")  # so its lease answers no read
     cluster.isolate("a1")
+    cluster.wait(READ_LEASE_S)
 
     assert asked(cluster, QUORUM, *[one.format(key) for one in requests]) == errors
 

@@ -62,7 +62,7 @@ class Roster:
 
     def __attrs_post_init__(self) -> None:
         self.busy = LongScripts(self.neighbours, self.acceptors)
-        self.grants = Grants(self.turn, self.broadcasts, self.settings.lease_s)
+        self.grants = Grants(self.turn, self.broadcasts)
         self.neighbours.on_woken = self._woken
 
     @property

@@ -509,6 +509,7 @@ cdef class Core:
         """As `LeasedReads.may_answer`. It is asked once for a client's bytes, after they have come."""
         if replica_set.asked_in != self.runs:
             replica_set.asked_in, replica_set.is_leased = self.runs, self.may_answer(replica_set.owner)
+            self.runner.has_news |= <bint>self.turn.has_more  # the lease may need a renewal
         return replica_set.is_leased and not replica_set.batch_size()
 
     cdef bint _writes_after(self, Request* request) except -1:

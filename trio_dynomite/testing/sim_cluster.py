@@ -321,6 +321,11 @@ class SimCluster:
         assert nodes, "name the nodes to cut off"
         self._simulation.isolate(self._names(nodes))
 
+    def reject(self, node: str) -> None:
+        """Isolate a node, and let its peers take it for dead, as a firewall does that resets and refuses."""
+        self.isolate(node)
+        self._simulation.reject(self._node(node).name)
+
     def cut(self, sources: str, targets: str, *, is_one_way: bool = False) -> None:
         """Let no data pass between these nodes until `heal`."""
         pairs = self._pairs(sources, targets, is_one_way=is_one_way)

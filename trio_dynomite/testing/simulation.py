@@ -226,8 +226,14 @@ class Simulation:
         """Break all connections between two nodes."""
         for pipe in list(self.network.pipes):
             if {pipe.owner, pipe.other} == {a, b} and not pipe.is_closed:
-                self._break(pipe)
+                self._reset(pipe)
+                self._reset(pipe.far)
 
-    def _break(self, pipe: SimPipe) -> None:
+    def reject(self, name: str) -> None:
+        """Break the others' ends of a node's connections, and refuse their new ones."""
+        self.hosts[name] = "firewall"
+        for pipe in [pipe for pipe in self.network.pipes if pipe.other == name]:
+            self._reset(pipe)
+
+    def _reset(self, pipe: SimPipe) -> None:
         pipe.turn(lambda: pipe.lose(Lost("connection reset")))
-        pipe.far.turn(lambda: pipe.far.lose(Lost("connection reset")))

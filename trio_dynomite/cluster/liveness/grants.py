@@ -1,8 +1,7 @@
 """Grants: the leases that this node has given. A primary answers reads under them without asking anybody.
 
-So when this node stops accepting a primary, it answers no sync until that primary knows, its lease has ended,
-or its process has. No other primary can become ready without such an answer. After `down_after_s` of silence,
-the lease has ended already, so only a handover waits, for one round trip.
+So when this node stops accepting a primary, it answers no sync until that primary knows, or its lease for
+reads has ended. No other primary can become ready without such an answer.
 """
 
 from collections.abc import Callable
@@ -15,6 +14,10 @@ from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.protocol.calls import Reaches
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.turn import Turn
+
+READ_LEASE_S = 0.1
+"""For how long after its ping a primary may answer reads alone. This is short, because a failover waits for
+it: not even a refused connection proves that the process has ended."""
 
 
 @define(eq=False)
@@ -29,7 +32,6 @@ class Grants:
 
     turn: Turn
     broadcasts: Broadcasts
-    lease_s: float
     _unconfirmed: dict[Peer, _Withdrawal] = field(factory=dict)
     """The last withdrawal from each former primary, until that knows it."""
     _waiting: list[Callable[[], None]] = field(factory=list)
@@ -40,7 +42,7 @@ class Grants:
         """Note that this node has just reported a view in which a peer is primary no more."""
         if not (former.flags & Ability.TICKETS and former.name in self._readers):
             return
-        withdrawal = self._unconfirmed[former] = _Withdrawal(former.granted_s + self.lease_s)
+        withdrawal = self._unconfirmed[former] = _Withdrawal(former.granted_s + READ_LEASE_S)
 
         def answered(answer: object) -> None:
             if answer is True:  # the report came before it on the same link
@@ -59,7 +61,7 @@ class Grants:
     def tick(self) -> None:
         """Forget the leases that have ended."""
         for former, withdrawal in list(self._unconfirmed.items()):
-            if self.turn.mono_s >= withdrawal.ends_s or former.was_refused:
+            if self.turn.mono_s >= withdrawal.ends_s:
                 del self._unconfirmed[former]
         while self._waiting and not self._unconfirmed:
             self._waiting.pop(0)()

@@ -15,13 +15,17 @@ storage server, which can lose keys unnoticed.
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
+from math import inf
 from typing import TYPE_CHECKING
 
-from attrs import define
+from attrs import define, field
 
+from trio_dynomite.cluster.liveness.grants import READ_LEASE_S
 from trio_dynomite.protocol.frames import Ability, Condition
 
 if TYPE_CHECKING:
+    from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.cluster.roster import Roster
     from trio_dynomite.coordinator.replication.gate import WriteGate
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
@@ -37,6 +41,8 @@ class LeasedReads:
     roster: Roster
     uncommitted: WriteGate
     read_mono_s: Callable[[], float]
+    _renewed_s: dict[str, float] = field(factory=dict)
+    """When a read last had each peer pinged. Heartbeats alone are too rare to keep the lease."""
 
     def may_answer(self, replica_set: ReplicaSet) -> bool:
         """Whether this node's records answer the reads that it has received so far."""
@@ -49,7 +55,12 @@ class LeasedReads:
         if store.capabilities.is_remote or store.health.has_unstored:
             return False
         # The process may have been paused since its turn began.
-        oldest_s = max(roster.turn.mono_s, self.read_mono_s()) - roster.settings.lease_s
+        now_s = max(roster.turn.mono_s, self.read_mono_s())
+        oldest_s, renewed_s = now_s - READ_LEASE_S, now_s - READ_LEASE_S / 2
+        for peer in replica_set.copies:
+            if peer.leased_s < renewed_s and self._renewed_s.get(peer.name, -inf) < renewed_s:
+                self._renewed_s[peer.name] = now_s
+                roster.turn.soon(partial(_renew, peer))
         for peer in replica_set.copies:
             # The report of a new view can overtake the last page of a sync.
             is_current = peer.reported is not None and peer.reported[1].view_number == peer.view_number
@@ -58,3 +69,8 @@ class LeasedReads:
             if peer.flags & _NO_ACKS:  # a crash could take back what it has
                 return False
         return replica_set.is_stable and replica_set.is_in_step
+
+
+def _renew(peer: Peer) -> None:
+    if peer.link is not None and peer.is_open:
+        peer.link.ping()
