@@ -143,7 +143,7 @@ class Gossip:
             self.table.put(member, now_s, spread=False)
 
     def check(self, name: str) -> None:
-        """Ping a member; `acked_s` returns the time of its last answer."""
+        """Ping a member."""
         member = self.table.get(name)
         if member is not None and name != self.table.me:
             self.prober.ping(member)
@@ -153,11 +153,6 @@ class Gossip:
         member = self.table.get(name)
         if member is not None and member.is_active and member.incarnation:
             self.table.put(evolve(member, status=Status.DEAD), now_s)
-
-    def acked_s(self, name: str) -> float:
-        """The time at which this member last answered a ping itself."""
-        record = self.table.records.get(name)
-        return float("-inf") if record is None else record.acked_s
 
     # Time
 
@@ -321,8 +316,6 @@ class Gossip:
     def _acked(self, message: Ack, now_s: float) -> None:
         name = self.prober.acked(message)
         if name is not None and name == message.sender:
-            if name in self.table.records:
-                self.table.records[name].acked_s = now_s
             self.names.answered(name, message.incarnation, now_s)
 
     def _compare_if_outdated(self, message: AnyMessage, address: Address, now_s: float) -> None:

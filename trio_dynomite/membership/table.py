@@ -57,8 +57,6 @@ class Record:
     encoded: EncodedMember
     since_s: float
     """The time of the last change of its status."""
-    acked_s: float = NEVER_S
-    """The time at which it last answered a ping itself."""
 
     @property
     def member(self) -> Member:

@@ -111,8 +111,7 @@ class FailureDetector:
         ):
             peer.silent_pages += link.awaits_page
             link.close(f"silent for {now - link.heard_s:.1f} s")
-            if not self.gossip_view.is_alive(peer):
-                self._declare_down(peer, "silent")
+            self._declare_down(peer, "silent")
         elif (
             link is not None
             and link.unacked_bytes - link.longest_bytes > self.roster.settings.peer_output_max

@@ -1,9 +1,9 @@
 """What the failure detector learns from gossip.
 
 Links decide: a peer that sent anything on its link within `down_after` is up, whatever gossip says, because a
-primary's lease depends on it. Gossip adds three things. A peer with a silent link that answers datagrams
-stays in limbo longer, since only the connection has a problem. A peer that announces its stop is down
-immediately. A peer that announces another address is connected to there.
+primary's lease depends on it. One that answers only datagrams is down, since it can serve nothing. Gossip
+adds two things. A peer that announces its stop is down immediately. A peer that announces another address is
+connected to there.
 
 For a peer that sleeps (`neighbours.py`), gossip replaces the heartbeats: it brings the peer's state, and news
 of its silence makes this node call it. So only a peer that gossip hears may sleep. All nodes give up a silent
@@ -32,10 +32,8 @@ from trio_dynomite.model import NodeState
 if TYPE_CHECKING:
     from trio_dynomite.cluster.roster import Roster
 
-SPARED = 3
-"""How many `down_after_s` a peer stays in limbo if it answers datagrams but not on its link."""
 FRESH = 0.5
-"""The part of `down_after_s` for which an answer to a datagram shows that a peer is alive."""
+"""The part of `down_after_s` that a suspect has to answer this node's call."""
 _UNSUSPECTED = 2
 """For how many intervals of gossip a peer is silent before it is suspected: until a probe, and during it."""
 
@@ -48,10 +46,6 @@ class NoGossip:
     is_name_taken: bool = False
     """Whether this node has stopped gossiping, because another has its name."""
 
-    def is_alive(self, peer: Peer) -> bool:
-        """Whether the peer has answered a datagram recently."""
-        return False
-
     def watches(self, peer: Peer) -> bool:
         """Whether gossip would report the peer's death."""
         return False
@@ -61,7 +55,7 @@ class NoGossip:
         return 1
 
     def look(self, peer: Peer) -> None:
-        """Ping a silent peer, so that its answer is known before it could be declared down."""
+        """Probe a neighbour whose heartbeat is overdue."""
 
     def keep_step(self) -> None:
         """Probe, and call suspects, because this node sends heartbeats anyway."""
@@ -126,11 +120,6 @@ class GossipView(NoGossip):
         peer, roster = self.roster.peers.get(name), self.roster
         return peer is not None and roster.turn.mono_s - peer.busy_s <= roster.settings.down_after_s
 
-    def is_alive(self, peer: Peer) -> bool:
-        """Whether the peer has answered a datagram recently."""
-        fresh_s = FRESH * self.roster.settings.down_after_s
-        return self.gossip.acked_s(peer.name) >= self.roster.turn.mono_s - fresh_s
-
     def watches(self, peer: Peer) -> bool:
         """Whether the peer has announced itself, and is alive."""
         member = self.gossip.table.get(peer.name)
@@ -141,16 +130,12 @@ class GossipView(NoGossip):
         member = self.gossip.table.get(peer.name)
         if member is not None and member.status is Status.LEFT:
             return int(any(acceptor.peer is peer for acceptor in self.roster.acceptors))
-        return SPARED if self.is_alive(peer) else 1
+        return 1
 
     def look(self, peer: Peer) -> None:
-        """Ping a silent peer, and add peers that gossip does not know yet."""
+        """Probe a neighbour whose heartbeat is overdue, and add peers that gossip does not know yet."""
         if not peer.is_open and peer.name in self._announced:
             self._move(peer, *self._announced.pop(peer.name))
-        heard_s = peer.since_s if peer.link is None else peer.link.heard_s
-        silent_s = self.roster.turn.mono_s - heard_s
-        if peer.liveness is not Liveness.DOWN and silent_s > FRESH * self.roster.settings.down_after_s:
-            self.gossip.check(peer.name)
         if self._is_missed(peer):
             self.gossip.prober.hurry(peer.name, self.roster.turn.mono_s)
         known = self.gossip.table.get(peer.name)

@@ -6,7 +6,7 @@ import pytest
 from attrs import evolve
 
 from tests.unit.cluster.peer_subject import A, B, Pair, Wire, acquainted
-from trio_dynomite.cluster.liveness.gossip_view import SPARED, GossipView
+from trio_dynomite.cluster.liveness.gossip_view import GossipView
 from trio_dynomite.cluster.liveness.peer import Liveness, Peer
 from trio_dynomite.membership.events import Event, EventKind
 from trio_dynomite.membership.gossip import Gossip, make_gossip
@@ -35,14 +35,12 @@ def peer_of(pair: Pair) -> Peer:
     return pair.coordinators[A].roster.peers[B]
 
 
-def wait(pair: Pair, gossip: Gossip, for_s: float, *, answers: bool) -> None:
-    """Time passes for A, to which nothing comes from B but answers to datagrams, if that."""
+def wait(pair: Pair, gossip: Gossip, for_s: float) -> None:
+    """Time passes for A, to which nothing comes from B."""
     for _ in range(round(for_s / STEP_S)):
         pair.now_s += STEP_S
         pair.turn(A, pair.coordinators[A].tick)
-        asked = [address for address, _ in gossip.take_datagrams()]
-        if answers and (peer_of(pair).node.host, peer_of(pair).node.peer_port) in asked:
-            gossip.table.records[B].acked_s = pair.now_s
+        gossip.take_datagrams()
 
 
 def put(pair: Pair, gossip: Gossip, **changes: object) -> None:
@@ -54,47 +52,30 @@ def put(pair: Pair, gossip: Gossip, **changes: object) -> None:
     pair.turn(A, lambda: gossip_view.hear(gossip.take_events()))
 
 
-def test_silent_peer_that_answers_gossip_is_marked_down_later() -> None:
-    pair, there, _, gossip = gossiping()
-    wait(pair, gossip, DOWN_AFTER_S + 0.4, answers=True)
-    assert there.link.is_closed
-    assert peer_of(pair).liveness is Liveness.LIMBO
-    wait(pair, gossip, (SPARED - 1) * DOWN_AFTER_S, answers=True)
-    assert peer_of(pair).liveness is Liveness.LIMBO
-    wait(pair, gossip, DOWN_AFTER_S + 0.4, answers=True)
-    assert peer_of(pair).liveness is Liveness.DOWN
-
-
-def test_silent_peer_that_answers_no_gossip_is_down_after_down_after() -> None:
+def test_silent_peer_is_down_after_down_after() -> None:
     pair, _, _, gossip = gossiping()
-    wait(pair, gossip, DOWN_AFTER_S - 0.4, answers=False)
+    wait(pair, gossip, DOWN_AFTER_S - 0.4)
     assert peer_of(pair).liveness is Liveness.UP
-    wait(pair, gossip, 0.8, answers=False)
+    wait(pair, gossip, 0.8)
     assert peer_of(pair).liveness is Liveness.DOWN
-
-
-def test_peer_with_recent_heartbeats_gets_no_extra_gossip_probe() -> None:
-    pair, _, _, gossip = gossiping()
-    wait(pair, gossip, DOWN_AFTER_S / 2 - 0.2, answers=True)
-    assert gossip.acked_s(B) < 0
 
 
 def test_gossip_alone_marks_no_peer_down() -> None:
     pair, _, _, gossip = gossiping()
     put(pair, gossip, status=Status.DEAD)
-    wait(pair, gossip, 0.5, answers=False)
+    wait(pair, gossip, 0.5)
     assert peer_of(pair).liveness is Liveness.UP
 
 
 def test_a_peer_that_left_is_down_when_its_connections_end() -> None:
     pair, there, back, gossip = gossiping()
     put(pair, gossip, status=Status.LEFT)
-    wait(pair, gossip, 0.5, answers=False)
+    wait(pair, gossip, 0.5)
     assert peer_of(pair).liveness is Liveness.UP
     for wire in (there, back):
         wire.near.close("it is over")
         wire.far.close("it is over")
-    wait(pair, gossip, 0.5, answers=False)
+    wait(pair, gossip, 0.5)
     assert peer_of(pair).liveness is Liveness.DOWN
 
 
@@ -103,7 +84,7 @@ def test_peer_that_left_and_reconnected_is_not_down_before_down_after() -> None:
     pair, there, _, gossip = gossiping()
     put(pair, gossip, status=Status.LEFT)
     there.near.close("it is over")
-    wait(pair, gossip, DOWN_AFTER_S - 0.2, answers=False)
+    wait(pair, gossip, DOWN_AFTER_S - 0.2)
     assert peer_of(pair).liveness is Liveness.LIMBO
 
 
@@ -133,7 +114,7 @@ def test_gossip_events_are_logged(happening: EventKind) -> None:
 def test_a_peer_that_gossip_does_not_know_becomes_a_member() -> None:
     pair, _, _, gossip = gossiping()
     del gossip.table.records[B]
-    wait(pair, gossip, 0.5, answers=False)
+    wait(pair, gossip, 0.5)
     assert B in gossip.membership.members
 
 
