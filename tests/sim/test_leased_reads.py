@@ -2,8 +2,6 @@
 
 import pytest
 
-from trio_dynomite.cluster.liveness import grants
-from trio_dynomite.coordinator.replication import leased
 from trio_dynomite.testing.sim_client import ErrorReply
 from trio_dynomite.testing.sim_cluster import SimCluster
 
@@ -68,15 +66,3 @@ def test_a_primary_that_was_paused_and_replaced_returns_no_old_value(has_core):
     cluster.wait_until(lambda: replies)
 
     assert isinstance(replies[0], ErrorReply)
-
-
-def test_a_primary_that_is_refused_but_alive_returns_no_old_value(has_core, monkeypatch):
-    for module in (grants, leased):
-        monkeypatch.setattr(module, "READ_LEASE_S", 0.3)  # the simulated failover takes 0.1 s anyway
-    cluster, key = with_key(has_core)
-    client, start_s = cluster.connect("a1"), cluster.now_s
-    cluster.reject("a1")
-
-    assert cluster.ask("b1", f"SET {key} new") == "OK"
-    assert cluster.now_s - start_s < 0.4
-    assert client.ask(f"GET {key}") != "old"

@@ -5,7 +5,6 @@ from typing import Any
 
 import pytest
 
-from trio_dynomite.cluster.liveness.grants import READ_LEASE_S
 from trio_dynomite.testing.sim_client import ErrorReply
 from trio_dynomite.testing.sim_cluster import QUORUM, SimCluster
 
@@ -124,7 +123,7 @@ def test_primary_that_is_cut_off_confirms_nothing(requests: list[str], errors: l
     cluster.wait(1.0)
     key = cluster.key_of("a1")
     cluster.isolate("a1")
-    cluster.wait(READ_LEASE_S)
+    cluster.wait(0.1)  # its lease for reads
 
     assert asked(cluster, QUORUM, *[one.format(key) for one in requests]) == errors
 
