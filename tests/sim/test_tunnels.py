@@ -134,3 +134,20 @@ def test_a_slow_direct_handshake_is_not_replaced_by_another_tunnel():
     cluster.wait(4)
 
     assert len(cluster.logged("peer.tunnel")) == 2
+
+
+@pytest.mark.parametrize("nodes", ["a1 b1 c1", "a1 a2 b1 b2 c1 c2"])
+@pytest.mark.parametrize("storage", ["memory", "disk"])
+def test_a_node_that_can_open_no_link_is_replaced(nodes, storage):
+    cluster = SimCluster.started(nodes, storage=storage)
+    key, others = cluster.key_of("a1"), cluster.nodes[1:]
+    cluster.wait(1)
+
+    cluster.bar_calls("a1")
+
+    for number, name in enumerate(others * 3, 1):
+        assert cluster.connect(name).pipeline(f"INCR {key}", f"GET {key}") == [number, str(number)]
+        cluster.wait(0.3)
+    cluster.heal()
+    cluster.wait_settled()
+    assert (cluster.ask("a1", f"INCR {key}"), cluster.replicas("b1", key)[0]) == (number + 1, "a1")

@@ -229,6 +229,8 @@ class Network:
     """Node → additional delay of its data in seconds."""
     distances: dict[tuple[str, str], float] = field(factory=dict)
     """(from, to) → additional delay in seconds. `heal` leaves it."""
+    barred: set[str] = field(factory=set)
+    """The nodes that can open no connection."""
     cuts: set[tuple[str, str]] = field(factory=set)
     """Pairs (from, to) between which no data passes."""
     pipes: list[SimPipe] = field(factory=list)
@@ -282,6 +284,7 @@ class Network:
     def heal(self) -> None:
         """Undo all cuts and delays."""
         self.cuts.clear()
+        self.barred.clear()
         self.slow.clear()
         for pipe in list(self.pipes):
             pipe.resend()

@@ -326,6 +326,12 @@ class SimCluster:
         self.isolate(node)
         self._simulation.reject(self._node(node).name)
 
+    def bar_calls(self, node: str) -> None:
+        """Break a node's connections. Until `heal`, only the others can open new ones."""
+        self._simulation.network.barred.add(self._node(node).name)
+        for other in self.running:
+            self._simulation.reset_connections(node, other)
+
     def cut(self, sources: str, targets: str, *, is_one_way: bool = False) -> None:
         """Let no data pass between these nodes until `heal`."""
         pairs = self._pairs(sources, targets, is_one_way=is_one_way)

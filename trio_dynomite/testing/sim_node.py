@@ -469,7 +469,7 @@ class SimNode:
             self._connect_later(peer, _RETRY_S)
         elif self.coordinator.cluster.members.admission.is_displaced(peer):
             self._failed(peer, run_number, refused=True)
-        elif simulation.network.is_apart(self.name, callee):
+        elif simulation.network.is_apart(self.name, callee) or self.name in simulation.network.barred:
             simulation.timeline.after(
                 _CONNECT_TIMEOUT_S, lambda: self._failed(peer, run_number, refused=False)
             )

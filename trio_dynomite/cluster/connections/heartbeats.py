@@ -18,6 +18,8 @@ from trio_dynomite.protocol.messages import Accepts, Report
 
 _LACKS_WRITES = int(Condition.LACKS_WRITES)
 _NO_NEED = int(Condition.NO_NEED)
+_USELESS = int(Condition.COPIES | Condition.NO_QUORUM)
+"""With these flags, a node is neither primary nor read."""
 
 
 @define(eq=False)
@@ -30,6 +32,8 @@ class Heartbeats:
     syncs: Syncs
     ring_differs: Callable[[Peer], None]
     """Called with a peer whose ring has changed."""
+    _stranded_s: float = inf
+    """Since when peers of its datacenter ping this node, while none of its own links to them is open."""
 
     def beat(self) -> None:
         """Check each peer that is awake, and ping it or let it sleep."""
@@ -42,6 +46,13 @@ class Heartbeats:
                 self._sleep(peer, link)
             else:
                 link.ping()
+        self._stranded_s = min(self._stranded_s, self.roster.turn.mono_s) if self._is_stranded() else inf
+
+    def _is_stranded(self) -> bool:
+        roster = self.roster
+        near = [peer for peer in roster.awake if not roster.is_far(peer)]
+        then_s = roster.turn.mono_s - roster.settings.lease_s
+        return not any(peer.is_open for peer in near) and any(peer.pinged_s > then_s for peer in near)
 
     def _may_sleep(self, peer: Peer) -> bool:
         if self.roster.neighbours.needs(peer) or not peer.flags & _NO_NEED or peer.hints:
@@ -66,6 +77,8 @@ class Heartbeats:
         sync = self.syncs.under_way.get(peer.name)
         if sync is not None and sync.has_differences:
             report.flags |= _LACKS_WRITES
+        if self.roster.turn.mono_s - self._stranded_s > self.roster.settings.lease_s / 2:
+            report.flags |= _USELESS  # they take it for up, but it can neither replicate nor compare
         return report
 
     def hear(

@@ -206,13 +206,13 @@ class Serving:
             is_outdated = (
                 reply.startswith(b"-NOREPLICAS ")
                 and is_failure(reply)
-                and self._is_returning(answer.acceptor.peer)
+                and self._knows_less(answer.acceptor.peer)
             )
             answer.done(None if is_outdated else reply)
 
-    def _is_returning(self, caller: Peer) -> bool:
-        """Whether a cut has just ended. This node does not know yet who is up, but the caller may."""
-        return not caller.is_up or self.roster.own.data.is_lagging
+    def _knows_less(self, caller: Peer) -> bool:
+        """Whether the caller may know better who is up: this node cannot call it, or a cut has just ended."""
+        return not caller.is_open or self.roster.own.data.is_lagging
 
     def run_together(self, answer: Served, options: tuple[Level, Level, int], requests: Any) -> bool:
         """Run a group from another node, all on one replica set. False: it cannot run here; nothing was done.
