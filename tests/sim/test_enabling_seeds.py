@@ -25,6 +25,7 @@ def restart(cluster, node):
     cluster.kill(node)
     cluster.start(node)
     cluster.wait_until(lambda: all(map(cluster.accepts_clients, cluster.running)))
+    cluster.wait(0.01)  # until its peers have heard that
 
 
 @pytest.mark.parametrize(

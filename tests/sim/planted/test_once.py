@@ -12,12 +12,14 @@ from trio_dynomite.testing.storms.single_faults import check_single_fault
 def test_a_forgotten_reply_record_is_found(monkeypatch):
     monkeypatch.setattr(Ticket, "record", lambda self, batch, replies: None)
 
-    def search():
-        for seed in range(20):
+    def has_wrong_reply(seed):
+        try:
             check_single_fault(seed, "kill", "a1 b1 c1", "memory")
+        except AssertionError as error:
+            return ", not " in str(error)  # a lost job can also leave a worker waiting
+        return False
 
-    with pytest.raises(AssertionError, match=", not "):
-        search()
+    assert any(map(has_wrong_reply, range(20)))
 
 
 def test_a_first_attempt_that_is_not_overruled_is_found(monkeypatch):
