@@ -138,16 +138,22 @@ def test_a_slow_direct_handshake_is_not_replaced_by_another_tunnel():
 
 @pytest.mark.parametrize("nodes", ["a1 b1 c1", "a1 a2 b1 b2 c1 c2"])
 @pytest.mark.parametrize("storage", ["memory", "disk"])
-def test_a_node_that_can_open_no_link_is_replaced(nodes, storage):
+def test_requests_go_around_a_node_that_can_open_no_link(nodes, storage):
     cluster = SimCluster.started(nodes, storage=storage)
     key, others = cluster.key_of("a1"), cluster.nodes[1:]
     cluster.wait(1)
 
+    reads = [cluster.connect(name).send(f"GET {{{key}}}other") for name in others]
+    cluster.wait(0.002)
     cluster.bar_calls("a1")
 
+    cluster.wait(0.2)
+    waiting = [cluster.connect("b1").send(one) for one in ("DBSIZE", f"BLPOP {{{key}}}list 1")]
     for number, name in enumerate(others * 3, 1):
         assert cluster.connect(name).pipeline(f"INCR {key}", f"GET {key}") == [number, str(number)]
         cluster.wait(0.3)
+    assert reads == [[None]] * len(others)
+    assert waiting in ([[0], [None]], [[1], [None]])
     cluster.heal()
     cluster.wait_settled()
     assert (cluster.ask("a1", f"INCR {key}"), cluster.replicas("b1", key)[0]) == (number + 1, "a1")

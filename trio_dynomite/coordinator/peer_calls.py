@@ -30,6 +30,8 @@ class PeerCalls:
     walker: Walker
     uncommitted: WriteGate
     update_time: Callable[[], None]
+    for_caller: Callable[[Peer, Any], Any]
+    """As in `Serving`."""
     locked_among: Callable[[Peer, Sequence[bytes | list[bytes]]], list[int]] = lambda peer, questions: []
     """As in `Recalls`."""
 
@@ -44,9 +46,12 @@ class PeerCalls:
                 case NodeCall() as call:
                     self._hear(answer, call)
                 case Survey() as survey:
-                    self.walker.serve(survey, answer.done)
+                    self.walker.serve(survey, partial(self._surveyed, answer))
                 case None:
                     answer.done(None)
+
+    def _surveyed(self, call: Answer, value: Any) -> None:
+        call.done(self.for_caller(call.acceptor.peer, value))
 
     def _hear(self, call: Answer, message: NodeCall) -> None:
         """Pass on a peer's call. It may make effects, and its answer may come later, like a command's."""

@@ -34,6 +34,8 @@ class Heartbeats:
     """Called with a peer whose ring has changed."""
     _stranded_s: float = inf
     """Since when peers of its datacenter ping this node, while none of its own links to them is open."""
+    _gave_up_s: float = -inf
+    """When that had lasted so long that it told them."""
 
     def beat(self) -> None:
         """Check each peer that is awake, and ping it or let it sleep."""
@@ -46,13 +48,21 @@ class Heartbeats:
                 self._sleep(peer, link)
             else:
                 link.ping()
-        self._stranded_s = min(self._stranded_s, self.roster.turn.mono_s) if self._is_stranded() else inf
+        self._step_aside_if_stranded()
 
-    def _is_stranded(self) -> bool:
-        roster = self.roster
+    def _step_aside_if_stranded(self) -> None:
+        """Peers take a node that they can call for up. But without links, it cannot replicate or compare."""
+        roster, now_s, lease_s = self.roster, self.roster.turn.mono_s, self.roster.settings.lease_s
         near = [peer for peer in roster.awake if not roster.is_far(peer)]
-        then_s = roster.turn.mono_s - roster.settings.lease_s
-        return not any(peer.is_open for peer in near) and any(peer.pinged_s > then_s for peer in near)
+        called_s = max([self._gave_up_s, *[peer.pinged_s for peer in near]])
+        if any(peer.is_open for peer in near) or called_s < now_s - lease_s:
+            self._stranded_s, self._gave_up_s = inf, -inf
+            return
+        self._stranded_s = min(self._stranded_s, now_s)
+        if self._gave_up_s == -inf and now_s - self._stranded_s > lease_s / 2:
+            self._gave_up_s = now_s
+            for acceptor in list(roster.acceptors):  # so their requests under way go elsewhere
+                acceptor.pipe.close("this node can open no link")
 
     def _may_sleep(self, peer: Peer) -> bool:
         if self.roster.neighbours.needs(peer) or not peer.flags & _NO_NEED or peer.hints:
@@ -77,8 +87,8 @@ class Heartbeats:
         sync = self.syncs.under_way.get(peer.name)
         if sync is not None and sync.has_differences:
             report.flags |= _LACKS_WRITES
-        if self.roster.turn.mono_s - self._stranded_s > self.roster.settings.lease_s / 2:
-            report.flags |= _USELESS  # they take it for up, but it can neither replicate nor compare
+        if self._gave_up_s > -inf:
+            report.flags |= _USELESS
         return report
 
     def hear(

@@ -71,7 +71,10 @@ class Served(Answer):
             self.have(0, [reply])
 
     def have(self, at: int, replies: Replies) -> None:
-        """Answer all requests of the group."""
+        """Answer all requests of the group. Reads that have failed for this node's links may go elsewhere."""
+        if not (self.lane or self.acceptor.peer.is_open) and _have_timed_out(replies):
+            self.refuse()
+            return
         self.acceptor.writing.discard(self)
         self.acceptor.answer(self.number, replies, self.clock)
 
@@ -203,16 +206,13 @@ class Serving:
         reply = self.router.submit(spec, args, request)
         answer.made(before)
         if reply is not None:
-            is_outdated = (
-                reply.startswith(b"-NOREPLICAS ")
-                and is_failure(reply)
-                and self._knows_less(answer.acceptor.peer)
-            )
-            answer.done(None if is_outdated else reply)
+            answer.done(self.for_caller(answer.acceptor.peer, reply))
 
-    def _knows_less(self, caller: Peer) -> bool:
-        """Whether the caller may know better who is up: this node cannot call it, or a cut has just ended."""
-        return not caller.is_open or self.roster.own.data.is_lagging
+    def for_caller(self, caller: Peer, reply: Any) -> Any:
+        """Return an answer, but None for NOREPLICAS if the caller may know better who is up. It does if this
+        node cannot call it, or a cut has just ended."""
+        is_refusal = type(reply) is bytes and reply.startswith(b"-NOREPLICAS ") and is_failure(reply)
+        return None if is_refusal and (not caller.is_open or self.roster.own.data.is_lagging) else reply
 
     def run_together(self, answer: Served, options: tuple[Level, Level, int], requests: Any) -> bool:
         """Run a group from another node, all on one replica set. False: it cannot run here; nothing was done.
@@ -252,6 +252,12 @@ class Serving:
         answer.made(before)
         here.ran()
         return True
+
+
+def _have_timed_out(replies: Replies) -> bool:
+    return type(replies) is list and all(
+        [one.startswith(b"-TIMEOUT ") and is_failure(one) for one in replies]
+    )
 
 
 def _may_have_hints(peer: Peer) -> bool:
