@@ -55,7 +55,8 @@ class Heartbeats:
         roster, now_s, lease_s = self.roster, self.roster.turn.mono_s, self.roster.settings.lease_s
         near = [peer for peer in roster.awake if not roster.is_far(peer)]
         called_s = max([self._gave_up_s, *[peer.pinged_s for peer in near]])
-        if any(peer.is_open for peer in near) or called_s < now_s - lease_s:
+        is_needed = len(near) == 1  # that peer has no majority without this node
+        if is_needed or any(peer.is_open for peer in near) or called_s < now_s - lease_s:
             self._stranded_s, self._gave_up_s = inf, -inf
             return
         self._stranded_s = min(self._stranded_s, now_s)
