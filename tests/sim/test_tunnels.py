@@ -1,4 +1,4 @@
-"""One cut link stops nothing: it runs through a third node until it works again."""
+"""One cut link stops nothing: it runs within other connections until it works again."""
 
 import pytest
 
@@ -136,24 +136,58 @@ def test_a_slow_direct_handshake_is_not_replaced_by_another_tunnel():
     assert len(cluster.logged("peer.tunnel")) == 2
 
 
-@pytest.mark.parametrize("nodes", ["a1 b1 c1", "a1 a2 b1 b2 c1 c2"])
-@pytest.mark.parametrize("storage", ["memory", "disk"])
-def test_requests_go_around_a_node_that_can_open_no_link(nodes, storage):
-    cluster = SimCluster.started(nodes, storage=storage)
-    key, others = cluster.key_of("a1"), cluster.nodes[1:]
+@pytest.mark.parametrize("firewall", ["drop", "reject"])
+@pytest.mark.parametrize(
+    ("nodes", "sources", "targets"),
+    [
+        ("a1 b1 c1", "a1", "b1 c1"),
+        ("a1 b1 c1", "b1 c1", "a1"),
+        ("a1 a2 b1 b2 c1 c2", "a1 a2", "b1 b2 c1 c2"),
+    ],
+)
+def test_a_firewall_that_stops_the_calls_of_one_side_needs_no_failover(nodes, sources, targets, firewall):
+    settings = {"timeouts.down_after": 2.0, "timeouts.request": 4.0}
+    cluster = SimCluster.started(nodes, storage="disk", settings=settings)
+    key, before = cluster.key_of("a1"), cluster.logged("peer.down")
+    cluster.wait(2)
+
+    cluster.bar_calls(sources, targets, firewall)
+
+    assert cluster.ask("b1", f"INCR {key}", within_s=1.7) == 1
+    for number, name in enumerate(cluster.nodes, 2):
+        replies = cluster.connect(name).pipeline(f"INCR {key}", "WAIT 1 0", "DBSIZE")
+        assert replies in ([number, 1, 1], [number, 2, 1])
+    assert cluster.logged("peer.down") == before
+    cluster.wait_until(lambda: "link_down" in cluster.problems("b1"), every_s=1)
+    cluster.heal()
+    cluster.wait_until(lambda: not cluster.problems("b1"), every_s=1)
+
+
+def test_a_node_that_cannot_call_another_datacenter_still_replicates_to_it():
+    cluster = SimCluster.started("a1 x1")
     cluster.wait(1)
 
-    reads = [cluster.connect(name).send(f"GET {{{key}}}other") for name in others]
-    cluster.wait(0.002)
-    cluster.bar_calls("a1")
+    cluster.bar_calls("a1", "x1", "drop")
+
+    assert cluster.ask("a1", "SET key v") == "OK"
+    cluster.wait(2)
+    assert cluster.ask("x1", "GET key") == "v"
+
+
+def test_a_replica_acknowledges_through_its_own_link_only_what_it_has_stored():
+    cluster = SimCluster.started("a1 b1 c1", storage="redis")
+    key = cluster.key_of("b1")
+    cluster.wait(1)
+    cluster.kill("c1")
+    cluster.bar_calls("b1", "a1", "drop")
+    cluster.wait_until(lambda: cluster.logged("peer.tunnel"))
+    cluster.wait(0.5)
+    assert cluster.ask("b1", f"INCR {key}") == 1
+
+    cluster.pause_storage("a1", 0.3)
+    replies = cluster.connect("b1").send(f"INCR {key}")
 
     cluster.wait(0.2)
-    waiting = [cluster.connect("b1").send(one) for one in ("DBSIZE", f"BLPOP {{{key}}}list 1")]
-    for number, name in enumerate(others * 3, 1):
-        assert cluster.connect(name).pipeline(f"INCR {key}", f"GET {key}") == [number, str(number)]
-        cluster.wait(0.3)
-    assert reads == [[None]] * len(others)
-    assert waiting in ([[0], [None]], [[1], [None]])
-    cluster.heal()
-    cluster.wait_settled()
-    assert (cluster.ask("a1", f"INCR {key}"), cluster.replicas("b1", key)[0]) == (number + 1, "a1")
+    assert replies == []
+    cluster.wait(0.2)
+    assert replies == [2]

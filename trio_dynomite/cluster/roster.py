@@ -106,6 +106,19 @@ class Roster:
         """Whether a peer has sent a large collection that is not at its key yet (`links/long_frames.py`)."""
         return any([acceptor.frames.undecoded for acceptor in self.acceptors])
 
+    def is_called_by(self, peer: Peer) -> bool:
+        """Whether a peer has a connection to this node."""
+        return any([acceptor.peer is peer for acceptor in self.acceptors])
+
+    def callers(self) -> list[Peer]:
+        """Return the peers whose pings arrive here."""
+        then_s = self.turn.mono_s - self.settings.lease_s
+        return [acceptor.peer for acceptor in self.acceptors if acceptor.peer.granted_s > then_s]
+
+    def may_be_outdated(self) -> bool:
+        """Whether others may know better who is up: a cut has just ended, or a caller has no link yet."""
+        return self.own.data.is_lagging or not all([one.is_open or one.is_asleep for one in self.callers()])
+
     def choose_neighbours(self, sharing: Iterable[Peer]) -> None:
         """Make the peers that share slots with this node its neighbours.
 
@@ -165,12 +178,12 @@ class Roster:
 
     def flush(self) -> None:
         """Send what the connections have collected in this turn. Called after the commit."""
+        if self.unflushed_acceptors:  # first, since one may write into a link (`connections/tunnels.py`)
+            acceptors, self.unflushed_acceptors[:] = self.unflushed_acceptors[:], ()
+            for acceptor in acceptors:
+                acceptor.flush()
         if self.unflushed_links:
             links, self.unflushed_links[:] = self.unflushed_links[:], ()
             for link in links:
                 link.flush()
                 link.outbox.end_turn()
-        if self.unflushed_acceptors:
-            acceptors, self.unflushed_acceptors[:] = self.unflushed_acceptors[:], ()
-            for acceptor in acceptors:
-                acceptor.flush()

@@ -244,14 +244,8 @@ def _add_peers(coordinator: Coordinator, unconfirmed: UnconfirmedWrites | None) 
         coordinator.node.name,
         coordinator.update_time,
     )
-    coordinator.blocking.for_caller = coordinator.serving.for_caller
     coordinator.calls = PeerCalls(
-        coordinator.keyspace,
-        coordinator.broadcasts,
-        coordinator.walker,
-        uncommitted,
-        coordinator.update_time,
-        coordinator.serving.for_caller,
+        coordinator.keyspace, coordinator.broadcasts, coordinator.walker, uncommitted, coordinator.update_time
     )
     coordinator.receiver = Receiver(
         coordinator.own,

@@ -30,8 +30,6 @@ class PeerCalls:
     walker: Walker
     uncommitted: WriteGate
     update_time: Callable[[], None]
-    for_caller: Callable[[Peer, Any], Any]
-    """As in `Serving`."""
     locked_among: Callable[[Peer, Sequence[bytes | list[bytes]]], list[int]] = lambda peer, questions: []
     """As in `Recalls`."""
 
@@ -51,7 +49,7 @@ class PeerCalls:
                     answer.done(None)
 
     def _surveyed(self, call: Answer, value: Any) -> None:
-        call.done(self.for_caller(call.acceptor.peer, value))
+        call.done(call.acceptor.unless_outdated(value))
 
     def _hear(self, call: Answer, message: NodeCall) -> None:
         """Pass on a peer's call. It may make effects, and its answer may come later, like a command's."""

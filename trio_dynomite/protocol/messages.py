@@ -279,7 +279,9 @@ class Goodbye(Message):
 
 
 class OpenTunnel(Message):
-    """Opens a connection within this one (`connections/tunnels.py`). It needs `Ability.TUNNELS`."""
+    """Opens a connection within this one (`connections/tunnels.py`). It needs `Ability.TUNNELS`.
+
+    If `source` is the receiver, this is an offer, and the receiver is the one that calls."""
 
     kind = Kind.TUNNEL
 

@@ -12,13 +12,14 @@ import random
 from collections import deque
 from collections.abc import Callable
 from functools import partial
-from typing import Any
+from typing import Any, Literal
 
 from attrs import define, field
 
 from trio_dynomite.protocol.pipe import Lost
 from trio_dynomite.storage.gate import Gate, Kept
 
+Firewall = Literal["drop", "reject"]
 VOID = "(void)"
 """Stands for the node at an address without a machine, where not even a refusal comes back."""
 
@@ -70,6 +71,8 @@ class SimPipe:
     other: str
     turn: Callable[[Callable[[], None]], None]
     """Runs a function in a turn of the owner."""
+    call: tuple[str, str] = ("", "")
+    """The node that has opened the connection, and the one that has accepted it."""
     far: SimPipe = field(init=False)
     handler: Any = field(init=False)
     is_closed: bool = False
@@ -123,10 +126,14 @@ class SimPipe:
         self.network.sent += len(data or b"")
         self._transmit()
 
+    @property
+    def _is_cut(self) -> bool:
+        return self.network.is_cut(self.owner, self.other) or self.network.barred.get(self.call) == "drop"
+
     def _transmit(self) -> None:
         """Let the next piece arrive later. Which one that is, is decided then, so that none overtakes."""
         network = self.network
-        if network.is_cut(self.owner, self.other):
+        if self._is_cut:
             self._held += 1
             return
         self._last_s = max(network.timeline.now_s + network.delay_s(self.owner, self.other), self._last_s)
@@ -139,7 +146,7 @@ class SimPipe:
             self._transmit()
 
     def _arrive(self) -> None:
-        far, is_cut = self.far, self.network.is_cut(self.owner, self.other)
+        far, is_cut = self.far, self._is_cut
         if is_cut and not far.is_closed:
             self._held += 1
             if self.is_reset:
@@ -185,7 +192,7 @@ class SimPipe:
             self._out.clear()
             self._drop_held()
             self.is_reset = True
-            if not self.network.is_cut(self.owner, self.other):
+            if not self._is_cut:
                 self._send(None)
             self.lose(reason)
 
@@ -229,8 +236,8 @@ class Network:
     """Node → additional delay of its data in seconds."""
     distances: dict[tuple[str, str], float] = field(factory=dict)
     """(from, to) → additional delay in seconds. `heal` leaves it."""
-    barred: set[str] = field(factory=set)
-    """The nodes that can open no connection."""
+    barred: dict[tuple[str, str], Firewall] = field(factory=dict)
+    """(from, to) → what a firewall does to the connections that are opened in this direction."""
     cuts: set[tuple[str, str]] = field(factory=set)
     """Pairs (from, to) between which no data passes."""
     pipes: list[SimPipe] = field(factory=list)
@@ -245,6 +252,8 @@ class Network:
 
     def is_apart(self, a: str, b: str) -> bool:
         """Whether an attempt to connect gets no answer."""
+        if (firewall := self.barred.get((a, b))) is not None:
+            return firewall == "drop"
         return b == VOID or self.is_cut(a, b) or self.is_cut(b, a)
 
     def delay_s(self, source: str, target: str) -> float:
@@ -256,7 +265,7 @@ class Network:
 
     def pair(self, a: str, b: str, turn_a: Any, turn_b: Any) -> tuple[SimPipe, SimPipe]:
         """Connect two nodes."""
-        near, far = SimPipe(self, a, b, turn_a), SimPipe(self, b, a, turn_b)
+        near, far = SimPipe(self, a, b, turn_a, (a, b)), SimPipe(self, b, a, turn_b, (a, b))
         near.far, far.far = far, near
         self.pipes = [pipe for pipe in self.pipes if not (pipe.is_closed and pipe.far.is_closed)]
         self.pipes += [near, far]

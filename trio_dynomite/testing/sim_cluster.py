@@ -31,6 +31,7 @@ from trio_dynomite.model import Level
 from trio_dynomite.testing import sim_admin
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.machine import Machine, Storage
+from trio_dynomite.testing.network import Firewall
 from trio_dynomite.testing.replicas import Nodes, differences, remember, stored_keys, why_unsettled
 from trio_dynomite.testing.sim_client import REPLY_S, Command, SimClient
 from trio_dynomite.testing.sim_node import PEER_PORT, SimNode
@@ -326,11 +327,10 @@ class SimCluster:
         self.isolate(node)
         self._simulation.reject(self._node(node).name)
 
-    def bar_calls(self, node: str) -> None:
-        """Break a node's connections. Until `heal`, only the others can open new ones."""
-        self._simulation.network.barred.add(self._node(node).name)
-        for other in self.running:
-            self._simulation.reset_connections(node, other)
+    def bar_calls(self, sources: str, targets: str, firewall: Firewall) -> None:
+        """Stop the connections that `sources` open to `targets` until `heal`. The opposite ones work."""
+        for source, target in self._pairs(sources, targets, is_one_way=True):
+            self._simulation.bar_calls(source, target, firewall)
 
     def cut(self, sources: str, targets: str, *, is_one_way: bool = False) -> None:
         """Let no data pass between these nodes until `heal`."""

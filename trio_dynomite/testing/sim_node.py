@@ -469,7 +469,7 @@ class SimNode:
             self._connect_later(peer, _RETRY_S)
         elif self.coordinator.cluster.members.admission.is_displaced(peer):
             self._failed(peer, run_number, refused=True)
-        elif simulation.network.is_apart(self.name, callee) or self.name in simulation.network.barred:
+        elif simulation.network.is_apart(self.name, callee):
             simulation.timeline.after(
                 _CONNECT_TIMEOUT_S, lambda: self._failed(peer, run_number, refused=False)
             )
@@ -493,7 +493,7 @@ class SimNode:
     def _dial(self, peer: Peer, callee: str) -> bool:
         """Open a link to the node at a peer's address. False: the connection is refused."""
         other = self.simulation.nodes.get(callee)
-        if other is None or not other.is_open:
+        if other is None or not other.is_open or (self.name, callee) in self.simulation.network.barred:
             return False
         near, far = self.simulation.network.pair(self.name, other.name, self.run_turn(), other.run_turn())
 

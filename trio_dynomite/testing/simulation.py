@@ -26,7 +26,7 @@ from trio_dynomite.protocol.pipe import Lost
 from trio_dynomite.protocol.replies import error
 from trio_dynomite.testing.client import Client, OnReply
 from trio_dynomite.testing.disk import SimDisk
-from trio_dynomite.testing.network import VOID, Network, SimPipe, Timeline
+from trio_dynomite.testing.network import VOID, Firewall, Network, SimPipe, Timeline
 from trio_dynomite.testing.server import SimServer
 from trio_dynomite.testing.sim_node import SimNode
 
@@ -229,9 +229,16 @@ class Simulation:
                 self._reset(pipe)
                 self._reset(pipe.far)
 
+    def bar_calls(self, source: str, target: str, firewall: Firewall) -> None:
+        """As in `SimCluster`."""
+        self.network.barred[source, target] = firewall
+        for pipe in list(self.network.pipes) if firewall == "reject" else ():
+            if pipe.call == (source, target):
+                self._reset(pipe)
+
     def reject(self, name: str) -> None:
         """Break the others' ends of a node's connections, and refuse their new ones."""
-        self.hosts[name] = "firewall"
+        self.network.barred |= {(other, name): "reject" for other in self.nodes}
         for pipe in [pipe for pipe in self.network.pipes if pipe.other == name]:
             self._reset(pipe)
 

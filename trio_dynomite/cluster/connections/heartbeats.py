@@ -18,8 +18,6 @@ from trio_dynomite.protocol.messages import Accepts, Report
 
 _LACKS_WRITES = int(Condition.LACKS_WRITES)
 _NO_NEED = int(Condition.NO_NEED)
-_USELESS = int(Condition.COPIES | Condition.NO_QUORUM)
-"""With these flags, a node is neither primary nor read."""
 
 
 @define(eq=False)
@@ -32,10 +30,6 @@ class Heartbeats:
     syncs: Syncs
     ring_differs: Callable[[Peer], None]
     """Called with a peer whose ring has changed."""
-    _stranded_s: float = inf
-    """Since when peers of its datacenter ping this node, while none of its own links to them is open."""
-    _gave_up_s: float = -inf
-    """When that had lasted so long that it told them."""
 
     def beat(self) -> None:
         """Check each peer that is awake, and ping it or let it sleep."""
@@ -48,22 +42,6 @@ class Heartbeats:
                 self._sleep(peer, link)
             else:
                 link.ping()
-        self._step_aside_if_stranded()
-
-    def _step_aside_if_stranded(self) -> None:
-        """Peers take a node that they can call for up. But without links, it cannot replicate or compare."""
-        roster, now_s, lease_s = self.roster, self.roster.turn.mono_s, self.roster.settings.lease_s
-        near = [peer for peer in roster.awake if not roster.is_far(peer)]
-        called_s = max([self._gave_up_s, *[peer.pinged_s for peer in near]])
-        is_needed = len(near) == 1  # that peer has no majority without this node
-        if is_needed or any(peer.is_open for peer in near) or called_s < now_s - lease_s:
-            self._stranded_s, self._gave_up_s = inf, -inf
-            return
-        self._stranded_s = min(self._stranded_s, now_s)
-        if self._gave_up_s == -inf and now_s - self._stranded_s > lease_s / 2:
-            self._gave_up_s = now_s
-            for acceptor in list(roster.acceptors):  # so their requests under way go elsewhere
-                acceptor.pipe.close("this node can open no link")
 
     def _may_sleep(self, peer: Peer) -> bool:
         if self.roster.neighbours.needs(peer) or not peer.flags & _NO_NEED or peer.hints:
@@ -88,8 +66,6 @@ class Heartbeats:
         sync = self.syncs.under_way.get(peer.name)
         if sync is not None and sync.has_differences:
             report.flags |= _LACKS_WRITES
-        if self._gave_up_s > -inf:
-            report.flags |= _USELESS
         return report
 
     def hear(

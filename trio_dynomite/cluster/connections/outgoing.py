@@ -144,6 +144,8 @@ class Outgoing:
             dialer.lag.heard(peer, pong)
         dialer.leases.renew(peer, asked_s)
         dialer.heartbeats.hear(peer, peer.run, pong, pong.accepts, asked_s=asked_s)
+        if self.link.is_open:
+            dialer.tunnels.offer(peer, self.link)
 
     def _on_end(self, end: Refuse | Goodbye) -> None:
         if isinstance(end, Refuse):

@@ -1,15 +1,18 @@
-"""Tunnels: if one link in a datacenter is cut, it runs through a node that reaches both ends.
+"""Tunnels: a link that cannot be opened runs within connections that work.
 
 The link is the same as any other, so requests, replication, locks and messages need no rules of their own.
 
-1. A node asks for a tunnel when its direct link has failed, or is silent for as long as a lease. So the
-   tunnel is there before the peer would be down, and no primary changes. The peer must answer the node in
-   the middle, and both halves must be direct links that have lasted for a while. So none opens to a node
-   that hangs, or between nodes that are just connecting after a start or a partition.
-2. A tunnel ends with either half.
-3. The direct link replaces it only after the peer has answered a **knock**. A network can accept connections
+1. A node takes a tunnel when its direct link has failed, or is silent for as long as a lease. So the tunnel
+   is there before the peer would be down, and no primary changes.
+2. A peer whose own link works **offers** one within that link. So a firewall that passes only the calls of
+   one side cannot make two nodes disagree about who is up.
+3. Within its datacenter, a node also asks for one through a node that reaches both ends. That node vouches
+   for the caller's name.
+4. Only links that have lasted for a while, and are answered, carry tunnels. So none opens to a node that
+   hangs, or between nodes that are just connecting after a start or a partition.
+5. A tunnel ends with any link that carries it. A peer that has refused a node gets none.
+6. The direct link replaces it only after the peer has answered a **knock**. A network can accept connections
    and pass no data, and each attempt would then stall the link.
-4. The node in the middle vouches for the caller's name. A peer that has refused a node gets no tunnel.
 """
 
 from __future__ import annotations
@@ -57,7 +60,9 @@ class Tunnels:
 
     def beat(self) -> None:
         """Ask who reaches the peers that this node does not."""
-        lost = [peer for peer in self.roster.awake if self._is_lost(peer) and not self._is_connecting(peer)]
+        lost = [
+            peer for peer in self.roster.awake if self._wants_tunnel(peer) and not self.roster.is_far(peer)
+        ]
         if not lost:
             return
         self._beats += 1
@@ -69,30 +74,32 @@ class Tunnels:
                 self.roster.broadcasts.send(via, Reaches(peer.name), partial(self._open, peer, via))
 
     def _is_lost(self, peer: Peer) -> bool:
-        if peer.refusal or self.roster.is_far(peer) or peer.is_tunnelled:
+        if peer.refusal or peer.is_tunnelled or peer.is_asleep:
             return False
         if peer.is_up:
-            then_s = self.roster.turn.mono_s - self.roster.settings.lease_s
-            return peer.link is not None and peer.link.heard_s < then_s
+            heard_s = peer.since_s if peer.link is None else peer.link.heard_s
+            return self.roster.turn.mono_s - heard_s > self.roster.settings.lease_s
         return peer.liveness is Liveness.DOWN or self._is_unanswered(peer)
 
-    def _is_connecting(self, peer: Peer) -> bool:
-        """Whether a direct link may be about to open. A tunnel would replace it."""
+    def _wants_tunnel(self, peer: Peer) -> bool:
+        """Whether its link is lost, and no direct one is about to open, which a tunnel would replace."""
         then_s = self.roster.turn.mono_s - 2 * self.roster.settings.heartbeat_s
-        return peer.link is not None and peer.link.heard_s > then_s
+        return self._is_lost(peer) and (peer.link is None or peer.link.heard_s <= then_s)
 
     def _may_carry(self, peer: Peer) -> bool:
         roster, link = self.roster, peer.link
-        if link is None or not link.is_open or link.via or roster.is_far(peer):
+        if link is None or not link.is_open or link.via not in ("", peer.name) or roster.is_far(peer):
             return False
         then_s = roster.turn.mono_s - roster.settings.lease_s
         return bool(peer.flags & Ability.TUNNELS) and peer.since_s < then_s < link.heard_s
 
     def _open(self, peer: Peer, via: Peer, reaches: object) -> None:
         if reaches is True and via.link and self._is_lost(peer) and peer.name in self.roster.peers:
-            self.roster.log("peer.tunnel", peer=peer.name, via=via.name)
-            pipe = self._dial(via.link, self.roster.node.name, peer.name)
-            pipe.handler = self.open_link(peer, pipe)
+            self._use(peer, self._dial(via.link, self.roster.node.name, peer.name))
+
+    def _use(self, peer: Peer, pipe: TunnelPipe) -> None:
+        self.roster.log("peer.tunnel", peer=peer.name, via=pipe.via)
+        pipe.handler = self.open_link(peer, pipe)
 
     def _dial(self, link: Link, source: str, target: str) -> TunnelPipe:
         self._numbers += 1
@@ -100,6 +107,13 @@ class Tunnels:
         return self._add(link.pipe, self._numbers, link.node.name)
 
     # In the middle, and at the peer
+
+    def offer(self, peer: Peer, link: Link) -> None:
+        """Offer a tunnel to a peer that has just answered a ping, if its own pings do not arrive."""
+        silent_s = self.roster.turn.mono_s - max(peer.granted_s, peer.since_s)
+        if silent_s > self.roster.settings.lease_s and peer.flags & Ability.TUNNELS and not link.via:
+            pipe = self._dial(link, peer.name, self.roster.node.name)
+            pipe.send, pipe.handler = link.write_when_stored, self.accept(pipe, peer.name)
 
     def _on_reaches(self, acceptor: Acceptor, call: Reaches, answer: Reply) -> None:
         if call.peer == self.roster.node.name:
@@ -116,14 +130,17 @@ class Tunnels:
         return peer.link if self._may_carry(peer) else None
 
     def on_open(self, acceptor: Acceptor, opened: OpenTunnel) -> None:
-        """Serve a new tunnel, or pass it on."""
-        if opened.target == self.roster.node.name:
-            pipe = self._add(acceptor.pipe, opened.number, acceptor.peer.name)
+        """Serve a new tunnel, take an offered one, or pass one on."""
+        me, peer = self.roster.node.name, acceptor.peer
+        if opened.target == me:
+            pipe = self._add(acceptor.pipe, opened.number, peer.name)
             pipe.handler = self.accept(pipe, opened.source)
-            self._open_back(self.roster.peers.get(opened.source), acceptor.peer)
-        elif (link := self._link_to(opened.target)) is not None:
-            pipe = self._add(acceptor.pipe, opened.number, acceptor.peer.name)
-            onward = self._dial(link, acceptor.peer.name, opened.target)
+            self._open_back(self.roster.peers.get(opened.source), peer)
+        elif opened.source == me and self._wants_tunnel(peer):
+            self._use(peer, self._add(acceptor.pipe, opened.number, peer.name))
+        elif opened.source != me and (link := self._link_to(opened.target)) is not None:
+            pipe = self._add(acceptor.pipe, opened.number, peer.name)
+            onward = self._dial(link, peer.name, opened.target)
             pipe.handler, onward.handler = Splice(onward), Splice(pipe)
         else:
             acceptor.write(Tunnelled(opened.number, None))
@@ -141,7 +158,7 @@ class Tunnels:
 
     def _add(self, carrier: PeerPipe, number: int, via: str) -> TunnelPipe:
         forget = partial(self._pipes.pop, (carrier, number))
-        pipe = self._pipes[carrier, number] = TunnelPipe(carrier, number, via, forget)
+        pipe = self._pipes[carrier, number] = TunnelPipe(carrier, number, via, carrier.write, forget)
         return pipe
 
     def on_data(self, carrier: PeerPipe, sent: Tunnelled) -> None:

@@ -12,6 +12,7 @@ from trio_dynomite.cluster.links.packed import raw, size_of
 from trio_dynomite.data.stamp import NODE_BITS, HybridClock
 from trio_dynomite.protocol.messages import AnswerEntry, Answers, Busy, Message, Report, Result, Results
 from trio_dynomite.protocol.pipe import PeerPipe
+from trio_dynomite.protocol.replies import is_failure
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.liveness.peer import Peer
@@ -49,6 +50,8 @@ class Acceptor:
     pipe: PeerPipe
     frames: FrameQueue
     """Those that wait to be handled."""
+    may_be_outdated: Callable[[], bool]
+    """As in `Roster`."""
     clock: HybridClock
     settings: RosterSettings
     unflushed: list[Acceptor]
@@ -92,6 +95,11 @@ class Acceptor:
     def is_full(self) -> bool:
         """Whether too many replies are unsent to serve more requests."""
         return self._result_bytes > self.settings.peer_output_max
+
+    def unless_outdated(self, reply: Any) -> Any:
+        """Return an answer, but None for NOREPLICAS if the peer may know better who is up."""
+        is_refusal = type(reply) is bytes and reply.startswith(b"-NOREPLICAS ") and is_failure(reply)
+        return None if is_refusal and (not self.peer.is_open or self.may_be_outdated()) else reply
 
     def result(self, number: int, reply: Any, clock: int) -> None:
         """Queue the reply to a command."""

@@ -178,13 +178,13 @@ class Link:
 
     def __attrs_post_init__(self) -> None:
         store = self.store
-        self.outbox = Outbox(self.pipe, store.gate)
+        self.outbox = Outbox(self.pipe, store.peer_gate)
         self._line = FrameQueue(store, self.turn, self.pipe, read_answer, self._handle, self._broke)
         self._reader = FrameReader(read_entries=entries_reader(), read_in_steps=reader_in_steps(store))
 
     @property
     def via(self) -> str:
-        """The node through which it is tunnelled; "" if it is direct."""
+        """The node within whose connection it runs, which may be the peer; "" if it is direct."""
         return self.pipe.via if isinstance(self.pipe, TunnelPipe) else ""
 
     # Requests
@@ -207,6 +207,11 @@ class Link:
         """Send the next frames only when this node has stored all its writes so far."""
         if not self.store.capabilities.is_in_memory and self.outbox.hold():
             self.unflushed.append(self)
+
+    def write_when_stored(self, frame: bytes) -> None:
+        """Send a frame as the answering end of a connection does, since it may acknowledge writes."""
+        self.wait_for_storage()
+        self.outbox.write(frame)
 
     def withhold(self) -> None:
         """End the link if it has frames whose writes storage may have refused."""

@@ -19,6 +19,8 @@ class TunnelPipe:
     """Names it among the tunnels of that connection."""
     via: str
     """The node at the other end of that connection."""
+    send: Callable[[bytes], None]
+    """Writes a frame to that connection."""
     on_closed: Callable[[], object]
     handler: Handler = field(init=False)
     is_closed: bool = False
@@ -33,7 +35,7 @@ class TunnelPipe:
     def write(self, data: bytes) -> None:
         """As in `Pipe`."""
         if not self.is_closed:
-            self.carrier.write(Tunnelled(self.number, bytes(data)).encoded())
+            self.send(Tunnelled(self.number, bytes(data)).encoded())
 
     def send_ahead(self, frame: bytes) -> None:
         """As in `PeerPipe`. The answering end writes only whole frames, so this comes between two."""
@@ -42,7 +44,7 @@ class TunnelPipe:
     def close(self, reason: str = "closed here") -> None:
         """As in `Pipe`. The carrier has the earlier output already."""
         if not self.is_closed:
-            self.carrier.write(Tunnelled(self.number, None).encoded())
+            self.send(Tunnelled(self.number, None).encoded())
             self._end(reason)
 
     abort = close_when_sent = close

@@ -5,8 +5,9 @@
 1. In LIMBO, the peer's requests in flight have failed and its missed writes become hints, but no other node
    takes over. A node begins with all its peers there.
 2. A peer that may still run is DOWN only when its leases have ended (`leases.py`). A pause of this node
-   extends LIMBO. So can gossip, which also ends it for a peer that announces its stop (`gossip_view.py`).
-3. Only a link that opens makes a peer UP. One that sleeps (`neighbours.py`) stays so until a call fails.
+   extends LIMBO. Gossip ends it for a peer that announces its stop (`gossip_view.py`).
+3. A refusal proves nothing while a firewall seems to stop this node's calls. A tunnel opens before DOWN.
+4. Only a link that opens makes a peer UP. One that sleeps (`neighbours.py`) stays so until a call fails.
 
 The task that connects to the peer (`network/supervisor.py`) reports failures, and is cancelled by `on_down`.
 """
@@ -79,6 +80,7 @@ class FailureDetector:
         exist."""
         if peer.is_tunnelled:
             return
+        refused = refused and (peer.liveness is Liveness.DOWN or not self._is_behind_firewall())
         peer.reason, peer.was_refused, peer.is_unnamed = str(reason), refused, unnamed
         peer.refusal = "" if refused or unnamed else peer.refusal
         peer.hangs &= not (refused or unnamed)
@@ -96,6 +98,10 @@ class FailureDetector:
             self.roster.coordinator.failover.replica_sets_changed(peer)
         elif peer.is_wiped_out is not was_wiped_out:
             self.roster.coordinator.failover.replica_sets_changed(peer)
+
+    def _is_behind_firewall(self) -> bool:
+        """Whether any peer calls this node, which cannot call that peer."""
+        return any([one.is_tunnelled or not (one.is_open or one.is_asleep) for one in self.roster.callers()])
 
     def check(self, peer: Peer) -> Link | None:
         """End a link that is silent, and declare a peer down if it is time. Return its link if that works."""
@@ -119,8 +125,9 @@ class FailureDetector:
             link.close(f"{link.unacked_bytes} bytes are not acknowledged, over limits.peer_output")
         elif link is not None and link.is_open:
             return link
-        elif peer.liveness is not Liveness.DOWN and self.rhythm.has_passed(
-            peer.since_s + self.gossip_view.patience(peer) * self.roster.settings.down_after_s, now
+        elif peer.liveness is not Liveness.DOWN and (
+            self.gossip_view.has_left(peer)
+            or self.rhythm.has_passed(peer.since_s + self.roster.settings.down_after_s, now)
         ):
             self._declare_down(peer, "silent" if peer.is_up else peer.reason)
         return None
@@ -150,9 +157,7 @@ class FailureDetector:
 
     def may_run(self, peer: Peer) -> bool:
         """Whether a peer may be running. It is if it is connected to this node."""
-        if peer.is_open or not (peer.was_refused or peer.is_unnamed):
-            return True
-        return any(acceptor.peer is peer for acceptor in self.roster.acceptors)
+        return peer.is_open or not (peer.was_refused or peer.is_unnamed) or self.roster.is_called_by(peer)
 
     def may_have_data(self, peer: Peer) -> bool:
         """Whether a peer may be running, or keeps its data while it is stopped."""

@@ -50,9 +50,9 @@ class NoGossip:
         """Whether gossip would report the peer's death."""
         return False
 
-    def patience(self, peer: Peer) -> int:
-        """How many `down_after_s` the peer can stay in limbo."""
-        return 1
+    def has_left(self, peer: Peer) -> bool:
+        """Whether the peer has announced its stop, and has not connected since."""
+        return False
 
     def look(self, peer: Peer) -> None:
         """Probe a neighbour whose heartbeat is overdue."""
@@ -125,12 +125,10 @@ class GossipView(NoGossip):
         member = self.gossip.table.get(peer.name)
         return member is not None and member.status is Status.ALIVE and member.incarnation > 0
 
-    def patience(self, peer: Peer) -> int:
-        """Return 0 for a peer that announced its stop and has not reconnected since."""
+    def has_left(self, peer: Peer) -> bool:
+        """Whether the peer has announced its stop, and has not connected since."""
         member = self.gossip.table.get(peer.name)
-        if member is not None and member.status is Status.LEFT:
-            return int(any(acceptor.peer is peer for acceptor in self.roster.acceptors))
-        return 1
+        return member is not None and member.status is Status.LEFT and not self.roster.is_called_by(peer)
 
     def look(self, peer: Peer) -> None:
         """Probe a neighbour whose heartbeat is overdue, and add peers that gossip does not know yet."""

@@ -190,7 +190,7 @@ class Peer(Contact):
 
     @property
     def is_tunnelled(self) -> bool:
-        """Whether its link runs through another node (`connections/tunnels.py`)."""
+        """Whether its link runs within another connection (`connections/tunnels.py`)."""
         return self.link is not None and bool(self.link.via)
 
     @property

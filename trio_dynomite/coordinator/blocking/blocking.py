@@ -521,8 +521,6 @@ class Blocking:
         False
     )
     """As in `locks/recalls.py` and `locks/spanning.py`."""
-    for_caller: Callable[[Peer, Any], Any] = lambda caller, reply: reply
-    """As in `Serving`."""
     room: WaitingRoom = field(factory=WaitingRoom)
     blocked: dict[object, Blocked] = field(factory=dict)
     """The commands of this node's clients, by their callers."""
@@ -757,7 +755,7 @@ class Blocking:
             self.enqueue(entry)
             answer(Queued(entry.number, self.resolved(spec, args)))
         elif reply is not None:
-            answer(self.for_caller(acceptor.peer, reply))
+            answer(acceptor.unless_outdated(reply))
         if was_held is not None:
             self._call_next(was_held)
 

@@ -26,7 +26,7 @@ from trio_dynomite.coordinator.requests.request import NOBODY, Request
 from trio_dynomite.coordinator.requests.ticket import Ticket
 from trio_dynomite.coordinator.routing.levels import UNREACHABLE
 from trio_dynomite.model import Level
-from trio_dynomite.protocol.replies import error, is_failure
+from trio_dynomite.protocol.replies import error
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.links.acceptor import Acceptor
@@ -71,10 +71,7 @@ class Served(Answer):
             self.have(0, [reply])
 
     def have(self, at: int, replies: Replies) -> None:
-        """Answer all requests of the group. Reads that have failed for this node's links may go elsewhere."""
-        if not (self.lane or self.acceptor.peer.is_open) and _have_timed_out(replies):
-            self.refuse()
-            return
+        """Answer all requests of the group."""
         self.acceptor.writing.discard(self)
         self.acceptor.answer(self.number, replies, self.clock)
 
@@ -206,13 +203,7 @@ class Serving:
         reply = self.router.submit(spec, args, request)
         answer.made(before)
         if reply is not None:
-            answer.done(self.for_caller(answer.acceptor.peer, reply))
-
-    def for_caller(self, caller: Peer, reply: Any) -> Any:
-        """Return an answer, but None for NOREPLICAS if the caller may know better who is up. It does if this
-        node cannot call it, or a cut has just ended."""
-        is_refusal = type(reply) is bytes and reply.startswith(b"-NOREPLICAS ") and is_failure(reply)
-        return None if is_refusal and (not caller.is_open or self.roster.own.data.is_lagging) else reply
+            answer.done(answer.acceptor.unless_outdated(reply))
 
     def run_together(self, answer: Served, options: tuple[Level, Level, int], requests: Any) -> bool:
         """Run a group from another node, all on one replica set. False: it cannot run here; nothing was done.
@@ -252,12 +243,6 @@ class Serving:
         answer.made(before)
         here.ran()
         return True
-
-
-def _have_timed_out(replies: Replies) -> bool:
-    return type(replies) is list and all(
-        [one.startswith(b"-TIMEOUT ") and is_failure(one) for one in replies]
-    )
 
 
 def _may_have_hints(peer: Peer) -> bool:

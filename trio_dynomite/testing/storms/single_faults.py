@@ -15,10 +15,12 @@ from typing import Any
 from attrs import define, field
 
 from trio_dynomite.testing.machine import Storage
+from trio_dynomite.testing.network import Firewall
 from trio_dynomite.testing.sim_client import Command, SimClient
 from trio_dynomite.testing.sim_cluster import QUORUM, SimCluster
 
-FAULTS = ("kill", "power", "pause", "isolate", "cut", "cut-one-way", "reset", "drain", "join")
+FIREWALLS: Mapping[str, Firewall] = MappingProxyType({"firewall-drops": "drop", "firewall-rejects": "reject"})
+FAULTS = ("kill", "power", "pause", "isolate", "cut", "cut-one-way", "reset", "drain", "join", *FIREWALLS)
 DOWN_AFTER_S = 1.0
 """That of the simulator."""
 _DECLARED = "redis.call('RPUSH', KEYS[2], 'x'); return redis.call('INCR', KEYS[1])"
@@ -143,6 +145,21 @@ def _stutter(cluster: SimCluster, rng: random.Random) -> None:
     cluster.after(rng.uniform(0, 0.15 / len(cluster.nodes)), lambda: _stutter(cluster, rng))
 
 
+def _struck(cluster: SimCluster, rng: random.Random, fault: str, victim: str) -> list[str]:
+    """Return the nodes whose own clients may notice the fault."""
+    if fault in FIREWALLS:
+        return rng.choice([[victim], [name for name in cluster.nodes if name[0] == victim[0]]])
+    return [] if fault in ("cut", "cut-one-way", "reset", "join") else [victim]
+
+
+def _enclose(cluster: SimCluster, rng: random.Random, inside: list[str], firewall: Firewall) -> None:
+    """Stop the calls in one direction between these nodes and all others, or those of the other racks."""
+    others = [name for name in cluster.nodes if name not in inside]
+    outside = rng.choice([others, [name for name in others if name[0] != inside[0][0]]])
+    sources, targets = rng.sample([" ".join(inside), " ".join(outside)], 2)
+    cluster.bar_calls(sources, targets, firewall)
+
+
 def _strike(cluster: SimCluster, fault: str, victim: str, other: str) -> None:
     match fault:
         case "kill" | "power":
@@ -176,7 +193,8 @@ def check_single_fault(
     """Fail if the fault or its end shows in a reply. Return the longest stall. The seed draws the rest."""
     rng = random.Random(f"single fault {seed}")
     fault = fault or rng.choice(FAULTS)
-    nodes = nodes or rng.choice(["a1 b1 c1", *["a1 a2 b1 b2 c1 c2"] * 3, "a1 b1 c1 d1", "a1 b1 c1 d1 e1"])
+    more_racks = [] if fault in FIREWALLS else ["a1 b1 c1 d1", "a1 b1 c1 d1 e1"]  # as in rare-failures.md
+    nodes = nodes or rng.choice(["a1 b1 c1", *["a1 a2 b1 b2 c1 c2"] * 3, *more_racks])
     storages: list[Storage] = ["memory", "memory", "disk", "redis"]
     storage = storage or rng.choice(storages)
     settings = {"consistency.read": level, "consistency.write": level}
@@ -185,18 +203,21 @@ def check_single_fault(
         nodes, seeds=seeds, storage=storage, settings=settings, seed=seed, has_core=rng.random() < 0.7
     )
     load, (victim, other) = _Load(cluster, rng), rng.sample(cluster.nodes, 2)
-    is_spared = fault in ("cut", "cut-one-way", "reset", "join")
-    healthy = [name for name in cluster.nodes if is_spared or name != victim]
+    struck = _struck(cluster, rng, fault, victim)
+    healthy = [name for name in cluster.nodes if name not in struck]
     for kind in [*_WORK] * 2:
         load.add(rng.choice(healthy), level, kind)
-    channel = _Channel(cluster, [victim, other] if is_spared else healthy[:2])
+    channel = _Channel(cluster, healthy[:2] if struck else [victim, other])
     channel.begin()
     if is_busy:
         _stutter(cluster, random.Random(seed))
     load.run(0.5)
     load.run(0.04, hurries=True)
     cluster.log.append(f"{cluster.now_s:9.4f} FAULT {fault} {victim} {other}")
-    _strike(cluster, fault, victim, other)
+    if fault in FIREWALLS:
+        _enclose(cluster, rng, struck, FIREWALLS[fault])
+    else:
+        _strike(cluster, fault, victim, other)
     load.run(rng.uniform(0.5, 2.5) * DOWN_AFTER_S)
     cluster.log.append(f"{cluster.now_s:9.4f} FAULT ends")
     cluster.heal()

@@ -69,7 +69,7 @@ def test_a_gap_is_filled_with_the_record_before_anything_is_acknowledged() -> No
 
 
 def test_closed_link_immediately_fails_requests_that_cannot_succeed() -> None:
-    pair, there, _ = acquainted()
+    pair, there, back = acquainted()
     ours, theirs = pair.key_led_by(A), pair.key_led_by(B)
     answers: list[object] = []
     digests: list[object] = []
@@ -82,11 +82,12 @@ def test_closed_link_immediately_fails_requests_that_cannot_succeed() -> None:
     pair.turn(A, lambda: there.near.close("the cable was cut"))
 
     assert [reply[:8] for reply in written] == [b"-UNKNOWN"]
-    assert len(read) == 1
+    assert not read, "it is routed again, since the link may be back by then"
     assert answers == [LOST, LOST]
     assert digests == [None]
     assert not passed_on, "the peer may have it, and run it yet"
     roster = pair.coordinators[A].roster
+    pair.turn(A, lambda: back.far.close("its process has ended"))
     pair.turn(
         A,
         lambda: pair.coordinators[A].cluster.detector.connect_failed(

@@ -1,4 +1,4 @@
-"""How gossip affects peers: longer patience, departures and changed addresses."""
+"""How gossip affects peers: departures and changed addresses."""
 
 from random import Random
 

@@ -95,11 +95,13 @@ def test_a_node_with_the_files_of_another_engine_waits_for_a_replica(
     """)
 
 
-@pytest.mark.parametrize(("cut", "state"), [("isolate b1", "NORMAL"), ("", "JOINING")])
+@pytest.mark.parametrize(("cut", "copied"), [("isolate b1", 0), ("", 1)])
 def test_unresolvable_peer_counts_as_without_data_unless_it_connects(
-    cut: str, state: str, monkeypatch: pytest.MonkeyPatch
+    cut: str, copied: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    story, connect = check(f"wait 1; kill b1; {cut}; end", storage="memory"), SimNode._connect
+    story, connect = check("wait 1; end", storage="memory"), SimNode._connect
+    story.stage.cluster.ask("a1", "SET key value")
+    story.then(f"kill b1; {cut}")
 
     def find_no_host(caller: SimNode, peer: Peer, run_number: int) -> None:
         if caller.name != "b1":
@@ -115,7 +117,9 @@ def test_unresolvable_peer_counts_as_without_data_unless_it_connects(
     monkeypatch.setattr(SimNode, "_connect", find_no_host)
     story.then("start b1; wait 5")
 
-    assert node(story, "b1").coordinator.own.state.name == state
+    coordinator = node(story, "b1").coordinator
+    assert coordinator.own.state.name == "NORMAL"
+    assert len(coordinator.store.records[coordinator.store.slot_of(b"key")]) == copied
 
 
 def test_keys_are_listed_without_a_replica_that_is_catching_up(monkeypatch: pytest.MonkeyPatch) -> None:
