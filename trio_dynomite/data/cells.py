@@ -11,7 +11,7 @@ The digest is a sum over the cells, updated by differences, so it costs a few in
 from abc import abstractmethod
 from collections.abc import Callable, Iterable, Iterator
 from itertools import chain, islice
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeGuard, TypeVar
 
 import xxhash
 from attrs import define, field
@@ -33,6 +33,7 @@ from trio_dynomite.data.record import (
     merge_cells,
     shell,
     text,
+    tombstone,
 )
 from trio_dynomite.data.stamp import is_horizon, pack, unpack
 
@@ -332,6 +333,22 @@ class PythonCells(Cells):
         """As in `Cells`."""
         return super().lists_to_draw(count * _DRAW_ON_DISK if self.containers.is_ordered else count)
 
+    def bury(self, elements: list[bytes], stamp: int) -> list[bytes]:
+        """Give tombstones to many elements on disk at once. Return those that need a full merge instead."""
+        cells: Any = self.cells
+        older = {
+            element: cell
+            for element, cell in zip(elements, cells.get_all(elements), strict=True)
+            if cell is not None and cell[VALUE] is not None and cell[STAMP] < stamp and not cell[EXPIRY]
+        }
+        cells.bury([*older], tombstone(stamp))
+        self.sum += sum([_hash(element) * (stamp - digest(cell)) for element, cell in older.items()])
+        self.live, self.dead = self.live - len(older), self.dead + len(older)
+        if self.kind == SORTED_SET:
+            scores: Any = self._scores
+            scores.remove_all([(score_of(cell), member) for member, cell in older.items()])
+        return [element for element in elements if element not in older]
+
     def load(self, cells: dict[bytes, CompactCell]) -> None:
         """Fill an empty body with these cells."""
         if self.kind == HASH and len(cells) <= _SMALL:
@@ -491,6 +508,17 @@ def _flat(cells: Iterable[tuple[bytes, CompactCell]]) -> list[Any]:
         full = full_cell(cell)
         flat += (element, pack(full[STAMP]), full[VALUE], packed_extras(full))
     return flat
+
+
+def are_many_on_disk(body: Cells, elements: list[bytes]) -> TypeGuard[PythonCells]:
+    """Whether these elements should be read and removed together."""
+    return len(elements) > _SMALL and body.containers.is_ordered
+
+
+def cells_of(body: Cells, elements: list[bytes]) -> list[Record | None]:
+    """Return the cells of some elements."""
+    cells: Any = body.cells
+    return [*(cells.get_all(elements) if are_many_on_disk(body, elements) else map(cells.get, elements))]
 
 
 def packed_extras(cell: Record) -> list[Any] | None:

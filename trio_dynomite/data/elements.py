@@ -7,7 +7,7 @@ of another type is replaced. A newer one stays, and its reset rises to the times
 from collections.abc import Iterable
 from typing import Any
 
-from trio_dynomite.data.cells import HASH, SET, SORTED_SET, Cells, PythonCells
+from trio_dynomite.data.cells import HASH, SET, SORTED_SET, Cells, PythonCells, are_many_on_disk
 from trio_dynomite.data.merge import merge, refresh_value
 from trio_dynomite.data.record import (
     COUNTS,
@@ -119,7 +119,8 @@ def _merge_elements(body: Cells, ground: int, kind: int, stamp: int, payload: An
                 _put(body, (payload[at],), (stamp, payload[at + 1], expiry, expires_ms, None))
                 at += 2
     elif kind == GONE:
-        _put(body, payload[1:], tombstone(stamp))
+        gone = payload[1:]
+        _put(body, body.bury(gone, stamp) if are_many_on_disk(body, gone) else gone, tombstone(stamp))
     elif kind == DATES:
         if any(_is_gap(body, field, stamp) for field in payload[1:]):
             return False  # before anything is changed: who reports a gap has learned nothing

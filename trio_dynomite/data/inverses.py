@@ -12,7 +12,7 @@ from typing import Any
 from attrs import define, field
 
 from trio_dynomite.data.buckets import Buckets
-from trio_dynomite.data.cells import Cells
+from trio_dynomite.data.cells import Cells, cells_of
 from trio_dynomite.data.entry_id import decode, encode
 from trio_dynomite.data.record import COUNTS, Record
 from trio_dynomite.data.sequence import ListBody, are_removed_singly
@@ -68,7 +68,7 @@ class Replaced:
 
 def _of_cells(body: Cells, elements: list[bytes]) -> Inverse:
     """Return the inverse of any change to these elements."""
-    return partial(restore_cells, body, body.made, elements, list(map(body.cells.get, elements)))
+    return partial(restore_cells, body, body.made, elements, cells_of(body, elements))
 
 
 def restore_cells(body: Cells, made: int, elements: list[bytes], cells: list[Record | None]) -> None:

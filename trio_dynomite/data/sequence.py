@@ -77,6 +77,11 @@ def _push(items: Any, left: int, values: list[bytes]) -> None:
 
 
 def _pop(items: Any, left: int, count: int) -> list[bytes]:
+    if count > _SINGLY_MAX and hasattr(items, "trim"):  # on disk, a range is read faster than its elements
+        size, count = len(items), min(count, len(items))
+        taken: list[bytes] = items.slice(0, count) if left else items.slice(size - count, size)[::-1]
+        items.trim(*((count, size) if left else (0, size - count)))
+        return taken
     take = items.popleft if left else items.pop
     return [take() for _ in range(min(count, len(items)))]
 

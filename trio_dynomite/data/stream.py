@@ -112,6 +112,8 @@ class StreamBody:
 
     def trim(self, cut: bytes) -> int:
         """Remove the entries up to and with the id `cut`; how many."""
+        if hasattr(self.entries, "trim"):  # on disk, each deletion would read its entry again
+            return int(self.entries.trim(decode(cut)))
         ids = list(self.entries.irange(None, decode(cut)))
         for entry_id in ids:
             del self.entries[entry_id]

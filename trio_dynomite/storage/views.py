@@ -15,7 +15,7 @@ from typing import Any
 from trio_dynomite.commands.keyspace import PAGE, Pages, Pair, Scored, in_pages
 from trio_dynomite.commands.numeric import INT64_MAX, INT64_MIN, parse_int64
 from trio_dynomite.data import elements
-from trio_dynomite.data.cells import HASH, SET, SORTED_SET, Cells, PythonCells, drawn_from, score_of
+from trio_dynomite.data.cells import HASH, SET, SORTED_SET, Cells, PythonCells, cells_of, drawn_from, score_of
 from trio_dynomite.data.effect import record_effect
 from trio_dynomite.data.elements import CELLS, DATES, GONE, TALLY
 from trio_dynomite.data.record import (
@@ -93,8 +93,9 @@ class CellsView:
 
     def remove(self, elements: Sequence[bytes]) -> int:
         """Remove elements, and return how many existed."""
-        get = self._body.get
-        found = [element for element in dict.fromkeys(elements) if get(element) is not None]
+        named = [*dict.fromkeys(elements)]
+        cells = zip(named, cells_of(self._body, named), strict=True)
+        found = [element for element, cell in cells if cell is not None and cell[VALUE] is not None]
         if found:
             self._write(GONE, [self.kind, *found])
         return len(found)

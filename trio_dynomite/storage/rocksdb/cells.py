@@ -61,6 +61,18 @@ class DiskCells:
         """Return the cell of `element`."""
         return self._at(self._key(element))
 
+    def get_all(self, elements: list[bytes]) -> list[Record | None]:
+        """Like `get`, for many elements."""
+        found = self._written().get_all([*map(self._key, elements)], self.size)
+        return [None if data is None else decode_record(data) for data in found]
+
+    def bury(self, elements: list[bytes], tombstone: Record) -> None:
+        """Replace the cells of many existing elements."""
+        keys = [*map(self._key, elements)]
+        self._area.put_all(dict.fromkeys(keys, encode_record(tombstone)))
+        self._recent.forget(keys)
+        self._sparse.drop(self._prefix)
+
     def _at(self, key: bytes) -> Record | None:
         cell = self._recent.get(key)
         return self._recent.read(key, self._written().get(key)) if cell is UNKNOWN else cell
@@ -82,13 +94,8 @@ class DiskCells:
 
     def load(self, cells: dict[bytes, CompactCell], hashes: Iterable[int]) -> None:
         """Fill a new map, of whose keys nothing is stored or remembered."""
-        prefix, self.size = self._prefix, len(cells)
-        self._area.put_all(
-            {
-                prefix + (hashed & PLACE_MASK).to_bytes(_PLACE_BYTES) + element: encode_cell(cell)
-                for (element, cell), hashed in zip(cells.items(), hashes, strict=True)
-            }
-        )
+        self.size = len(cells)
+        self._area.put_all({self._key(element): encode_cell(cell) for element, cell in cells.items()})
 
     def __delitem__(self, element: bytes) -> None:
         key = self._key(element)

@@ -11,7 +11,7 @@ all of them again, so it is used for large ranges only; `items` ends at a damage
 followed.
 """
 
-from collections.abc import Callable, Generator, Iterable, Iterator
+from collections.abc import Callable, Generator, Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from itertools import chain, islice
 from math import inf
@@ -39,6 +39,8 @@ limit. A slow disk takes hardly longer for that than for one block."""
 _AT_HAND_MAX, _AT_HAND_BYTES = 8192, 1024
 """A turn keeps about so many of the short values that it passes. Reading one again would need the table's
 filter, which a walk does not bring into the cache."""
+_GET_KEYS = 4
+"""A walk passes about so many keys in the time of one lookup."""
 _RECENT_BYTES = 1 << 20
 """The memory for decoded cells, until a store gives them a part of its own."""
 _RANGE_FROM = 1024
@@ -358,6 +360,16 @@ class Area:
             raise self.disk.unreadable(key, why) from None
         return found
 
+    def get_all(self, keys: list[bytes], size: int) -> list[bytes | None]:
+        """Like `get`, for many of the `size` keys. The turn keeps short values, since it may ask again."""
+        known, pending, found = self.disk.at_hand, self.pending, dict[bytes, bytes | None]()
+        if unknown := {key for key in self.unchanged(keys) if key not in known}:
+            is_dense = len(unknown) * _GET_KEYS > size
+            found = {key: value for key, value in self.walk() if key in unknown} if is_dense else {}
+            found |= {key: self.get(key) for key in sorted(unknown - found.keys())}
+            known.update([pair for pair in found.items() if len(pair[1] or b"") < _AT_HAND_BYTES])
+        return [pending[key] if key in pending else found.get(key) or known[key] for key in keys]
+
     def unchanged(self, keys: list[bytes]) -> list[bytes]:
         """Return those keys that have no pending change."""
         return [key for key in keys if key not in self.pending] if self.pending else keys
@@ -370,7 +382,7 @@ class Area:
             self._order.add(key)
         self.pending[key] = value
 
-    def put_all(self, pairs: dict[bytes, bytes]) -> None:
+    def put_all(self, pairs: Mapping[bytes, bytes | None]) -> None:
         """Like `put`, for many keys."""
         if pairs:
             self.disk.written[self.prefix] = self

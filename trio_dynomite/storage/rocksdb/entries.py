@@ -75,6 +75,14 @@ class DiskEntries:
         self._area.put(key, None)
         self.size -= 1
 
+    def trim(self, last_id: int) -> int:
+        """Remove the entries up to and with an id; how many."""
+        keys = [key for key, _ in self._area.walk(self._low, self._edge(last_id + 1))]
+        self._area.put_all(dict.fromkeys(keys))
+        self.size -= len(keys)
+        self._low = keys[-1] if keys else self._low
+        return len(keys)
+
     def peekitem(self, index: int) -> tuple[int, tuple[bytes, ...]]:
         """Return the first (0) or last (-1) id with its fields."""
         for key, data in self._area.walk(self._low, self._upper, reverse=index < 0, first=1):

@@ -116,6 +116,15 @@ class DiskOrder:
         if self._firsts:
             self._count_out(key)
 
+    def remove_all(self, values: list[Value]) -> None:
+        """Remove many existing values."""
+        keys = [*map(self._key, values)]
+        self._area.put_all(dict.fromkeys(keys))
+        self.size -= len(keys)
+        self._first = None
+        for key in keys if self._firsts else ():
+            self._count_out(key)
+
     def bisect_left(self, value: Value) -> int:
         """Return how many values are lower."""
         key = self._key(value)

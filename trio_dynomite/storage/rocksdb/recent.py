@@ -59,6 +59,12 @@ class RecentCells:
         self.wanted.pop(key, None)
         self._keep(key, cell)
 
+    def forget(self, keys: list[bytes]) -> None:
+        """Drop cells that were changed, and are too many to keep. Their memory counts until they age."""
+        for known in (self._young, self._old, self.wanted):
+            for key in keys if known else ():
+                known.pop(key, None)
+
     def _keep(self, key: bytes, cell: Record | None) -> None:
         young = self._young
         value = None if cell is None else cell[VALUE]

@@ -1,0 +1,91 @@
+"""Many elements leave a collection on disk together, with the same result as one by one in memory."""
+
+from random import Random
+
+import pytest
+
+from tests.engines import rocks_store
+from tests.rocks import counted, faults, keyspace
+from trio_dynomite.commands.table import lookup
+from trio_dynomite.storage.memory import MemoryStore
+from trio_dynomite.storage.undo import Undo
+from trio_dynomite.topology.partitioner import redis_slot
+
+SIZE = 1500
+SLOT = redis_slot(b"k")
+
+
+def names(numbers):
+    return " ".join([f"e{number}" for number in numbers])
+
+
+def pairs(template):
+    return " ".join([template.format(number, score=number // 3) for number in range(SIZE)])
+
+
+SOME = names(Random(1).sample(range(2 * SIZE), 400))
+FILL = {
+    "zset": [f"ZADD k {pairs('{score} e{0}')}", "ZINCRBY k 1 e7", "ZREM k e9", "ZRANK k e700"],
+    "set": [f"SADD k {names(range(SIZE))}", "SREM k e9"],
+    "hash": [f"HSET k {pairs('e{0} 1')}", "HINCRBY k e7 1", f"HEXPIRE k 99 FIELDS 50 {names(range(50))}"],
+    "list": [f"RPUSH k {names(range(SIZE))}"],
+    "stream": [f"XADD k {number + 1} f v" for number in range(SIZE)],
+}
+READ = {
+    "zset": ["ZRANGE k 0 -1 WITHSCORES", "ZRANK k e1400", "ZADD k 2 e8", "ZPOPMIN k", "ZCOUNT k 5 450"],
+    "set": ["SCARD k", f"SMISMEMBER k {SOME}", "SADD k e8"],
+    "hash": ["HLEN k", f"HMGET k {SOME}", f"HTTL k FIELDS 50 {names(range(50))}"],
+    "list": ["LPUSH k x", "RPUSH k y", "LRANGE k 0 -1"],
+    "stream": ["XLEN k", "XADD k 9999 f v", "XRANGE k - +"],
+}
+REMOVALS = [
+    ("zset", "ZREMRANGEBYSCORE k 1 300"),
+    ("zset", "ZREMRANGEBYRANK k 0 -1"),
+    ("zset", "ZPOPMAX k 200"),
+    ("zset", f"ZREM k {SOME}"),
+    ("set", f"SREM k {SOME}"),
+    ("hash", f"HDEL k {names(range(40, 900))} e7"),
+    ("list", "LPOP k 700"),
+    ("list", "RPOP k 700"),
+    ("list", "RPOP k 9000"),
+    ("stream", "XTRIM k MAXLEN 10"),
+    ("stream", "XTRIM k MAXLEN 0"),
+]
+
+
+def run(ks, commands):
+    return [lookup(args).handler(ks, args) for args in [command.encode().split() for command in commands]]
+
+
+@pytest.mark.parametrize("state", ["committed", "pending", "undone"])
+@pytest.mark.parametrize(("kind", "removal"), REMOVALS, ids=[removal[:24] for _, removal in REMOVALS])
+def test_a_large_removal_on_disk_equals_that_in_memory(kind, removal, state):
+    disk, results = rocks_store(redis_slot), []
+    for store in (MemoryStore(redis_slot), disk):
+        ks = keyspace(store)
+        run(ks, FILL[kind])
+        if state != "pending":
+            store.commit()
+        if undo := state == "undone" and Undo(ks):
+            undo.keep([b"k"])
+        replies = run(ks, [removal])
+        if undo:
+            undo.roll_back()
+        replies += run(ks, READ[kind])
+        store.commit()
+        results.append((replies, store.slot_digests([SLOT])))
+
+    assert results[0] == results[1]
+    assert not faults(disk)
+
+
+@pytest.mark.parametrize(("kind", "removal"), [REMOVALS[0], REMOVALS[6], REMOVALS[9]])
+def test_a_large_range_is_read_in_a_row(kind, removal):
+    ks = keyspace(store := rocks_store(redis_slot))
+    run(ks, FILL[kind])
+    store._book.forget()
+    before = counted(store, ("rocksdb.number.keys.read",))
+
+    run(ks, [removal])
+
+    assert counted(store, ("rocksdb.number.keys.read",)) - before < 10
