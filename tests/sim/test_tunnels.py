@@ -163,6 +163,26 @@ def test_a_firewall_that_stops_the_calls_of_one_side_needs_no_failover(nodes, so
     cluster.wait_until(lambda: not cluster.problems("b1"), every_s=1)
 
 
+def test_the_clients_of_a_node_whose_calls_are_rejected_wait_for_its_tunnels_and_miss_their_end():
+    cluster = SimCluster.started("a1 b1 c1", settings={"consistency.write": "DC_QUORUM"})
+    key, client, worker = cluster.key_of("a1"), cluster.connect("a1"), cluster.connect("a1")
+    popped = worker.send(f"BLPOP {{{key}}}jobs 0")
+    cluster.wait(2)
+
+    cluster.bar_calls("a1", "b1 c1", "reject")
+    cluster.wait(0.01)
+
+    assert client.pipeline(f"GET {key}", f"INCR {key}") == [None, 1]
+    cluster.heal()
+    count, end_s = 1, cluster.now_s + 2.5
+    while cluster.now_s < end_s:
+        assert client.ask(f"INCR {key}") == (count := count + 1)
+    assert "link_down" not in cluster.problems("a1")
+    assert client.ask(f"RPUSH {{{key}}}jobs job") == 1
+    cluster.wait(0.1)
+    assert popped == [[f"{{{key}}}jobs", "job"]]
+
+
 def test_a_node_that_cannot_call_another_datacenter_still_replicates_to_it():
     cluster = SimCluster.started("a1 x1")
     cluster.wait(1)

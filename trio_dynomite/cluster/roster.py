@@ -110,15 +110,6 @@ class Roster:
         """Whether a peer has a connection to this node."""
         return any([acceptor.peer is peer for acceptor in self.acceptors])
 
-    def callers(self) -> list[Peer]:
-        """Return the peers whose pings arrive here."""
-        then_s = self.turn.mono_s - self.settings.lease_s
-        return [acceptor.peer for acceptor in self.acceptors if acceptor.peer.granted_s > then_s]
-
-    def may_be_outdated(self) -> bool:
-        """Whether others may know better who is up: a cut has just ended, or a caller has no link yet."""
-        return self.own.data.is_lagging or not all([one.is_open or one.is_asleep for one in self.callers()])
-
     def choose_neighbours(self, sharing: Iterable[Peer]) -> None:
         """Make the peers that share slots with this node its neighbours.
 

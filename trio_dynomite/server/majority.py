@@ -88,9 +88,9 @@ class Majority:
         return sum(reached) >= quorum(len(reached))
 
     def _is_reached(self, peer: Peer) -> bool:
-        if peer.liveness is Liveness.LIMBO:
+        if peer.liveness is Liveness.LIMBO and not peer.is_returning:
             return self.roster.turn.mono_s - peer.since_s < _RECONNECTING * self.roster.settings.down_after_s
-        return peer.is_up
+        return peer.is_up or peer.is_returning
 
     def _other_side(self, replica_sets: list[ReplicaSet]) -> dict[Peer, bool]:
         silent = {peer: None for one in replica_sets for peer in one.copies if self._is_silent(peer)}

@@ -190,7 +190,7 @@ class Incoming:
         for older in [other for other in roster.acceptors if other.peer is peer]:
             older.pipe.close("replaced by a newer connection")
         here = roster.keyspace.clock, roster.settings, roster.unflushed_acceptors, callers.heartbeats.report
-        self.acceptor = acceptor = Acceptor(peer, run, self.pipe, self._line, roster.may_be_outdated, *here)
+        self.acceptor = acceptor = Acceptor(peer, run, self.pipe, self._line, roster.own, *here)
         roster.acceptors[acceptor] = None
         self._inflow = inflow = Inflow(roster, callers.delivery, acceptor)
         records = callers.make_server(acceptor)

@@ -52,11 +52,16 @@ class Dialer:
     lag: Lag
     tunnels: Tunnels
     on_opened: Callable[[Peer], None]
+    _untunnelled_s: float = -inf
+    """When a direct link last replaced a tunnel. Writes under way fail if that hits all replicas at once."""
 
     def connected(self, peer: Peer, pipe: LinkPipe) -> Link | Knocker:
         """Use a new direct connection. The caller closes a `Knocker` that gets no answer."""
-        if peer.link is not None and peer.link.via and not peer.link.may_be_direct:
-            return Knocker(peer.link, pipe, self.roster.node.name)
+        now_s = self.roster.turn.mono_s
+        if peer.link is not None and peer.link.via:
+            if not peer.link.may_be_direct or now_s < self._untunnelled_s + self.roster.settings.lease_s / 2:
+                return Knocker(peer.link, pipe, self.roster.node.name)
+            self._untunnelled_s = now_s
         return self.open_link(peer, pipe)
 
     def open_link(self, peer: Peer, pipe: LinkPipe) -> Link:

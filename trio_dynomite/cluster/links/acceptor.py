@@ -15,6 +15,7 @@ from trio_dynomite.protocol.pipe import PeerPipe
 from trio_dynomite.protocol.replies import is_failure
 
 if TYPE_CHECKING:
+    from trio_dynomite.cluster.liveness.own_state import OwnState
     from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.cluster.liveness.settings import RosterSettings
 
@@ -50,8 +51,7 @@ class Acceptor:
     pipe: PeerPipe
     frames: FrameQueue
     """Those that wait to be handled."""
-    may_be_outdated: Callable[[], bool]
-    """As in `Roster`."""
+    own: OwnState
     clock: HybridClock
     settings: RosterSettings
     unflushed: list[Acceptor]
@@ -99,7 +99,7 @@ class Acceptor:
     def unless_outdated(self, reply: Any) -> Any:
         """Return an answer, but None for NOREPLICAS if the peer may know better who is up."""
         is_refusal = type(reply) is bytes and reply.startswith(b"-NOREPLICAS ") and is_failure(reply)
-        return None if is_refusal and (not self.peer.is_open or self.may_be_outdated()) else reply
+        return None if is_refusal and (not self.peer.is_open or self.own.data.is_lagging) else reply
 
     def result(self, number: int, reply: Any, clock: int) -> None:
         """Queue the reply to a command."""

@@ -184,6 +184,11 @@ class Peer(Contact):
         return self.is_open and bool(self.flags & Condition.CATCHING_UP)
 
     @property
+    def is_returning(self) -> bool:
+        """Whether its link has ended while its own connection works, so that a tunnel will replace it."""
+        return self.liveness is Liveness.LIMBO and self.pinged_s > -inf
+
+    @property
     def is_open(self) -> bool:
         """Whether frames can be sent to it now."""
         return self.link is not None and self.link.is_open

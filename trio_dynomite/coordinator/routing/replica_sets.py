@@ -273,7 +273,8 @@ class ReplicaSet:
     @property
     def may_recover(self) -> bool:
         """Whether a level that cannot be reached now may be soon, so that requests wait for it."""
-        return self.is_changing and not any([joint.is_out_of_reach for joint in self.joint_quorums])
+        may_change = self.is_changing or any([peer.is_returning for peer in self.copies])
+        return may_change and not any([joint.is_out_of_reach for joint in self.joint_quorums])
 
     @property
     def _is_taken_over(self) -> bool:
