@@ -512,7 +512,7 @@ def _flat(cells: Iterable[tuple[bytes, CompactCell]]) -> list[Any]:
 
 def are_many_on_disk(body: Cells, elements: list[bytes]) -> TypeGuard[PythonCells]:
     """Whether these elements should be read and removed together."""
-    return len(elements) > _SMALL and body.containers.is_ordered
+    return len(elements) > _SMALL and isinstance(body, PythonCells) and body.containers.is_ordered
 
 
 def cells_of(body: Cells, elements: list[bytes]) -> list[Record | None]:

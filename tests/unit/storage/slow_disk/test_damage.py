@@ -138,7 +138,7 @@ def test_disk_damage_while_merging_synced_records_stops_the_node() -> None:
 
 
 @pytest.mark.parametrize(
-    "words", ["LPOP {0}list 150", "SMOVE {0}small {0}set new", "MSETNX {0}ok 1 {0}list 2"]
+    "words", ["LPOP {0}list 15", "SMOVE {0}small {0}set new", "MSETNX {0}ok 1 {0}list 2"]
 )
 def test_a_write_that_damage_interrupts_is_neither_stored_nor_sent(
     has_core: bool, monkeypatch: pytest.MonkeyPatch, words: str
@@ -154,7 +154,7 @@ def test_a_write_that_damage_interrupts_is_neither_stored_nor_sent(
     digests = [replica.digest_of(keys) for replica in others]
 
     def get_or_fail(area: Area, key: bytes) -> bytes | None:
-        if area.disk is store.disk and key[:1] == b"B" and (len(area.pending) > 100 or "SMOVE" in words):
+        if area.disk is store.disk and key[:1] == b"B" and (len(area.pending) > 10 or "SMOVE" in words):
             raise store.disk.unreadable(key, OSError("Corruption"))
         return get(area, key)
 
