@@ -6,8 +6,8 @@ The link is the same as any other, so requests, replication, locks and messages 
    is there before the peer would be down, and no primary changes.
 2. A peer whose own link works **offers** one within that link. So a firewall that passes only the calls of
    one side cannot make two nodes disagree about who is up.
-3. Within its datacenter, a node also asks for one through a node that reaches both ends. That node vouches
-   for the caller's name.
+3. A node also asks for one through a node of its datacenter that reaches both ends. That node vouches for
+   the caller's name.
 4. Only links that have lasted for a while, and are answered, carry tunnels. So none opens to a node that
    hangs, or between nodes that are just connecting after a start or a partition.
 5. A tunnel ends with any link that carries it. A peer that has refused a node gets none.
@@ -60,13 +60,13 @@ class Tunnels:
 
     def beat(self) -> None:
         """Ask who reaches the peers that this node does not."""
-        lost = [
-            peer for peer in self.roster.awake if self._wants_tunnel(peer) and not self.roster.is_far(peer)
-        ]
+        lost = [*filter(self._wants_tunnel, self.roster.awake)]
         if not lost:
             return
         self._beats += 1
-        able = deque(filter(self._may_carry, self.roster.awake))
+        able = deque(
+            [one for one in self.roster.awake if self._may_carry(one) and not self.roster.is_far(one)]
+        )
         able.rotate(self._beats)
         for peer in lost:
             sharing = {name for names in self.roster.groups_of(peer.name) for name in names}
@@ -88,7 +88,7 @@ class Tunnels:
 
     def _may_carry(self, peer: Peer) -> bool:
         roster, link = self.roster, peer.link
-        if link is None or not link.is_open or link.via not in ("", peer.name) or roster.is_far(peer):
+        if link is None or not link.is_open or link.via not in ("", peer.name):
             return False
         then_s = roster.turn.mono_s - roster.settings.lease_s
         return bool(peer.flags & Ability.TUNNELS) and peer.since_s < then_s < link.heard_s

@@ -95,6 +95,7 @@ def test_closed_link_immediately_fails_requests_that_cannot_succeed() -> None:
         ),
     )
     assert [reply[:8] for reply in passed_on] == [b"-UNKNOWN"]
+    pair.turn(A, pair.coordinators[A].tick)
     assert pair.coordinators[A].load.in_flight == 0
 
 
