@@ -5,6 +5,7 @@ import pytest
 from trio_dynomite.testing.sim_cluster import SimCluster
 
 ONE, EACH = "DC_ONE", "DC_EACH_SAFE_QUORUM"
+MERGING = {"homes.default": "none"}
 CONFLICTS = [
     *[
         (before, write, write)
@@ -45,7 +46,7 @@ def is_reported(cluster: SimCluster) -> bool:
 
 @pytest.mark.parametrize("is_cut", [False, True])
 def test_conflicts_are_counted_and_other_concurrent_writes_are_not(is_cut: bool) -> None:
-    cluster, counted, count = SimCluster.started("a1 x1"), [], 0.0
+    cluster, counted, count = SimCluster.started("a1 x1", settings=MERGING), [], 0.0
     cluster.delay("a1", "x1", 0.02)
 
     for before, earlier, later in MERGED + CONFLICTS:
@@ -73,7 +74,7 @@ def test_conflicts_are_counted_and_other_concurrent_writes_are_not(is_cut: bool)
 def test_increments_after_an_expiry_add_up_or_are_a_conflict(
     count: str, read: str, expires_twice: bool
 ) -> None:
-    cluster = SimCluster.started("a1 x1")
+    cluster = SimCluster.started("a1 x1", settings=MERGING)
 
     def hit(name: str, seconds: int) -> None:
         for command in (count, f"EXPIRE k {seconds}"):
@@ -98,7 +99,7 @@ def test_increments_after_an_expiry_add_up_or_are_a_conflict(
 @pytest.mark.parametrize("is_in_time", [False, True])
 @pytest.mark.parametrize("expire", ["PEXPIRE k %d", "HPEXPIRE k %d FIELDS 1 f"])
 def test_an_extension_that_arrives_after_the_expiry_is_a_conflict(expire: str, is_in_time: bool) -> None:
-    cluster = SimCluster.started("a1 x1")
+    cluster = SimCluster.started("a1 x1", settings=MERGING)
     cluster.delay("a1", "x1", 0.1)
     cluster.ask("a1", "HINCRBY k f 1", level=ONE)
     cluster.wait(0.002)
@@ -115,7 +116,7 @@ def test_an_extension_that_arrives_after_the_expiry_is_a_conflict(expire: str, i
 
 @pytest.mark.parametrize("write", ["RPUSH k v", "XADD k * f v", "APPEND k v"])
 def test_appends_in_turns_are_no_conflict_even_across_a_partition(write: str) -> None:
-    cluster = SimCluster.started("a1 x1")
+    cluster = SimCluster.started("a1 x1", settings=MERGING)
     for writer, other in (("a1", "x1"), ("x1", "a1")):
         cluster.ask(other, write, level=EACH)
         cluster.isolate("x1")

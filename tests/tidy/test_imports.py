@@ -51,6 +51,7 @@ FOLDERS = {
         {"forwarding"},
         {"replication", "multi_key", "limits"},
         {"blocking", "all_keys", "locks", "moves", "once"},
+        {"homes"},
         {""},
         {"remote"},
     ),

@@ -23,6 +23,10 @@ class Ring(Protocol):
     def is_changing(self) -> bool:
         """Whether any part of the ring is still changing."""
 
+    @property
+    def is_changing_anywhere(self) -> bool:
+        """The same, also in the tables for other datacenters."""
+
     def slots_held_by(self, name: str) -> set[int]:
         """Return this node's slots of which a peer is a present or a previous replica."""
 

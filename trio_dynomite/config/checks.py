@@ -6,13 +6,14 @@ because invalid ones are missing.
 
 import sys
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from importlib.util import find_spec
 from shlex import quote
 
 from trio_dynomite.config import kinds
 from trio_dynomite.config.addresses import is_loopback, is_wildcard
 from trio_dynomite.config.gossip import Gossip
+from trio_dynomite.config.homes import Homes
 from trio_dynomite.config.nodes import PORTS, NodeSettings, listening_address
 from trio_dynomite.config.rocksdb import RocksDB
 from trio_dynomite.config.servers import Memcached, Redis, check_memcached, check_redis
@@ -20,6 +21,7 @@ from trio_dynomite.config.settings import Cluster, Consistency, Limits, Repair, 
 from trio_dynomite.config.sources import Problem
 from trio_dynomite.membership.seeds import DnsSeeds, HttpSeeds, ListedSeeds
 from trio_dynomite.model import ENGINES, Level, node_id
+from trio_dynomite.topology import homes
 from trio_dynomite.topology.cluster_map import WEIGHT_MAX
 
 Numbered = Sequence[tuple[int, NodeSettings]]
@@ -141,6 +143,45 @@ def why_not_plain(kind: str, level: Level) -> str:
     able = _PLAIN_LEVELS[kind]
     words = " or ".join([each.name for each in able])
     return "" if level in able else f"must be {words} with redis.stamps = false, not {level.name}"
+
+
+def check_homes(
+    section: Homes, cluster: Cluster, redis: Redis, storage: Storage, nodes: Numbered
+) -> Iterator[Problem]:
+    """Check that homes are datacenters, as far as the file lists them, and that the storage can have any."""
+    rules, known = section.rules, [*sorted({node.datacenter for _, node in nodes}), homes.NO_HOME]
+    if rules.datacenters and (why := why_no_homes(_engines(storage, nodes), has_stamps=redis.stamps)):
+        yield ("homes",), why
+    for scope, home in rules.rules():
+        key = "default" if scope is None else "databases" if isinstance(scope, int) else "prefixes"
+        if cluster.seeds in (None, ListedSeeds(())) and nodes and home not in known:
+            yield ("homes", key), f"must name {kinds.listed(known)}, not {home!r}"
+        if isinstance(scope, int) and scope >= cluster.databases:
+            yield ("homes", key), f"names database {scope}, but cluster.databases is {cluster.databases}"
+
+
+def why_no_homes(engines: set[str], *, has_stamps: bool) -> str:
+    """Return why keys cannot have a home with this storage; "" if they can."""
+    if kinds.MEMCACHED in engines or (kinds.REDIS in engines and not has_stamps):
+        return "memcached and a pass-through cache cannot hand keys over, so their keys can have no home"
+    return ""
+
+
+def lacks_homes(settings: Settings, rules: homes.Homes, datacenters: Collection[str]) -> bool:
+    """Whether the operator of several datacenters has yet to choose the default home."""
+    is_able = not why_no_homes({settings.storage.engine}, has_stamps=settings.redis.stamps)
+    return is_able and len(datacenters) > 1 and not rules.default
+
+
+def homes_warning(settings: Settings) -> str | None:
+    """Warn if the file lists several datacenters, and no default home."""
+    datacenters = [*dict.fromkeys([node.datacenter for node in settings.nodes])]
+    if not lacks_homes(settings, settings.homes.rules, datacenters):
+        return None
+    return (
+        f'{homes.UNCHOSEN} To prevent that, set homes.default = "{datacenters[0]}". If all your data merges,'
+        f' set it to "{homes.NO_HOME}". See docs/datacenters.md.'
+    )
 
 
 def check_rocksdb(rocksdb: RocksDB) -> Iterator[Problem]:

@@ -152,6 +152,7 @@ _CHECKS: tuple[tuple[Callable[..., Iterable[Problem]], tuple[str, ...]], ...] = 
     (checks.check_repair, ("repair", "storage", "nodes")),
     (checks.check_servers, ("storage", "redis", "memcached", "nodes")),
     (checks.check_plain, ("redis", "storage", "consistency", "nodes")),
+    (checks.check_homes, ("homes", "cluster", "redis", "storage", "nodes")),
     (checks.check_gossip, ("gossip",)),
     (checks.check_nodes, ("nodes",)),
     (check_peers, ("peers", "gossip")),

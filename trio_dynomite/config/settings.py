@@ -15,6 +15,7 @@ from trio_dynomite.config import kinds
 from trio_dynomite.config.addresses import is_loopback
 from trio_dynomite.config.admin import Admin
 from trio_dynomite.config.gossip import Gossip
+from trio_dynomite.config.homes import Homes
 from trio_dynomite.config.nodes import PORTS, NodeSettings, implied_shard_port, listening_address
 from trio_dynomite.config.observing import Latency, Notifications
 from trio_dynomite.config.rocksdb import RocksDB
@@ -239,6 +240,7 @@ class Settings:
 
     cluster: Cluster = field(factory=Cluster)
     consistency: Consistency = field(factory=Consistency)
+    homes: Homes = field(factory=Homes)
     storage: Storage = field(factory=Storage)
     redis: Redis = field(factory=Redis)
     memcached: Memcached = field(factory=Memcached)

@@ -121,9 +121,11 @@ class Adoption:
         kept = set(table.replica_sets)
         ending = [replica_set for replica_set in self.table.replica_sets if replica_set not in kept]
         primaries = [one.primary for one in ending if one.primary is not None and one.is_shared]
-        for replica_set in ending:
-            replica_set.retire()
         self.table.become(table)
+        for datacenter, its in self.table.abroad.items():
+            its.become(
+                make_replica_sets(table.ring, roster.node, roster.peers, roster.keyspace, its, datacenter)
+            )
         roster.own.ring = table.ring
         roster.replica.forget_shared()
         if not is_same:

@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
+
+from attrs import evolve
 
 from trio_dynomite.cluster.cluster import Cluster
 from trio_dynomite.cluster.links.broadcast import Common, Topic
@@ -19,6 +22,10 @@ from trio_dynomite.coordinator.failover import Failover
 from trio_dynomite.coordinator.forwarding.forward import Forwarder
 from trio_dynomite.coordinator.forwarding.group import GroupSender
 from trio_dynomite.coordinator.forwarding.serving import Serving
+from trio_dynomite.coordinator.homes.giving_way import GivingWay
+from trio_dynomite.coordinator.homes.moving import HomeMoves
+from trio_dynomite.coordinator.homes.routing import HomeRouting
+from trio_dynomite.coordinator.homes.steps import HomeSteps
 from trio_dynomite.coordinator.limits.deadlines import Deadlines
 from trio_dynomite.coordinator.limits.eviction import Eviction
 from trio_dynomite.coordinator.limits.expiry import Expiry
@@ -56,6 +63,7 @@ from trio_dynomite.coordinator.replication.wait import Acknowledgements
 from trio_dynomite.coordinator.replication.written_keys import WrittenKeys
 from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 from trio_dynomite.coordinator.routing.table import RoutingTable, make_replica_sets
+from trio_dynomite.data.databases import commit_log_of
 from trio_dynomite.protocol.calls import CheckToken
 from trio_dynomite.protocol.frames import LOCKS_IN_USE, Ability
 
@@ -78,6 +86,7 @@ def assemble_coordinator(cluster: Cluster, deadlines: Deadlines, load: Load) -> 
         _add_inquiries(coordinator, uncommitted)
     if able.is_scannable and able.has_stamps and able.has_types:
         _add_locks(coordinator)
+    _add_homes(coordinator)
     return coordinator
 
 
@@ -229,8 +238,7 @@ def _add_changes(coordinator: Coordinator) -> None:
     coordinator.moves = Moves(
         roster, coordinator.cluster, table, coordinator.repair.handoff, coordinator.uncommitted
     )
-    members = coordinator.cluster.members.table
-    members.adopt, members.on_map = coordinator.adoption.adopt, coordinator.moves.follow
+    coordinator.cluster.members.table.adopt = coordinator.adoption.adopt
 
 
 def _add_peers(coordinator: Coordinator, unconfirmed: UnconfirmedWrites | None) -> None:
@@ -284,10 +292,55 @@ def _add_locks(coordinator: Coordinator) -> None:
     )
     recalls = Recalls(post, coordinator.forwarder)
     txn_coordinator = TxnCoordinator(router, post, coordinator.load, coordinator.disk, coordinator.messages)
-    spanning = Spanning(router, coordinator.roster, coordinator.load, txn_coordinator, coordinator.parking)
+    spanning = Spanning(
+        router,
+        coordinator.roster,
+        coordinator.load,
+        post.commit_log,
+        txn_coordinator.submit,
+        coordinator.parking,
+    )
     participant = coordinator.walker.surveyor.participant = Participant(post, recalls, coordinator.disk)
     router.locks = Locks(spanning, txn_coordinator, participant, recalls)
     coordinator.own.flags |= Ability.KEY_LOCKS | LOCKS_IN_USE
     coordinator.calls.locked_among = recalls.locked_among
     coordinator.quorums.on_lock = recalls.read_again
-    blocking.when_free, blocking.is_for_txn_coordinator = recalls.when_free, spanning.is_for_txn_coordinator
+    blocking.when_free = recalls.when_free
+
+
+def _add_homes(coordinator: Coordinator) -> None:
+    """Add what sends requests to other datacenters, and changes the homes."""
+    roster, cluster, gate = coordinator.roster, coordinator.cluster, coordinator.uncommitted
+    routing = HomeRouting(roster, coordinator.router, partial(_make_router_abroad, coordinator))
+    giving_way = GivingWay(roster, cluster, routing, gate)
+    steps = HomeSteps(roster, cluster, routing, giving_way, gate)
+    coordinator.homes = HomeMoves(
+        roster, cluster.members, coordinator.moves.proposals, routing, steps, giving_way
+    )
+
+    def on_map() -> None:
+        coordinator.moves.follow()
+        coordinator.homes.follow()
+        coordinator.executor.why_elsewhere = routing.refusal if routing.is_divided else None
+
+    cluster.members.table.on_map = on_map
+    cluster.conflicts.is_taken = lambda key: routing.homing.is_taken(key)
+
+
+def _make_router_abroad(coordinator: Coordinator, datacenter: str) -> Dispatcher:
+    """Make the dispatcher for the keys whose home is another datacenter. It only ever forwards."""
+    roster, local = coordinator.roster, coordinator.router
+    table = make_replica_sets(local.table.ring, roster.node, roster.peers, roster.keyspace, None, datacenter)
+    local.table.abroad[datacenter] = table
+    for replica_set in table.replica_sets:
+        replica_set.refresh(roster.own)
+    router = evolve(local, table=table, locks=None)
+    router.backend, router.blocking, router.quorums = local.backend, local.blocking, local.quorums
+    router.forwarder = evolve(local.forwarder, router=router)
+    router.long_restores = LongRestores(router.forwarder)
+    if local.locks is not None:
+        spanning = evolve(
+            local.locks.spanning, router=router, commit_log=commit_log_of(datacenter), scripts={}
+        )
+        router.locks = evolve(local.locks, spanning=spanning)
+    return router

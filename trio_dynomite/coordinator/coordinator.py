@@ -26,6 +26,7 @@ from trio_dynomite.coordinator.failover import Failover
 from trio_dynomite.coordinator.forwarding.forward import Forwarder
 from trio_dynomite.coordinator.forwarding.parking import Parking
 from trio_dynomite.coordinator.forwarding.serving import Serving
+from trio_dynomite.coordinator.homes.moving import HomeMoves
 from trio_dynomite.coordinator.limits.deadlines import Deadlines
 from trio_dynomite.coordinator.limits.eviction import Eviction
 from trio_dynomite.coordinator.limits.expiry import Expiry
@@ -105,6 +106,7 @@ class Coordinator:
     acknowledgements: Acknowledgements = field(init=False)
     eviction: Eviction = field(init=False)
     moves: Moves = field(init=False)
+    homes: HomeMoves = field(init=False)
     disk: FullDisk = field(init=False)
     memory: FullMemory = field(init=False)
     read_your_writes: ReadYourWrites = field(factory=ReadYourWrites)
@@ -191,6 +193,7 @@ class Coordinator:
         )
         self.uncommitted.tick()
         self.repair.tick()
+        self.homes.tick()
         self.moves.tick()
         if self.router.locks is not None:
             self.router.locks.tick()
@@ -221,6 +224,7 @@ class Coordinator:
             or self.eviction.is_due
             or self.repair.is_under_way
             or self.moves.is_busy
+            or self.homes.is_busy
             or self.load.in_flight
             or (self.router.locks is not None and self.router.locks.is_busy)
             or self.walker.surveyor.windows.is_used

@@ -52,7 +52,7 @@ if TYPE_CHECKING:
 
 @define(eq=False, repr=False)
 class Dispatcher:
-    """The `Router` of one node. The parts that submit requests to it are set after it is made."""
+    """The `Router` of one node for one datacenter. The parts that use it are set after it is made."""
 
     table: RoutingTable
     keyspace: StoreKeyspace
@@ -96,7 +96,7 @@ class Dispatcher:
             return self.submit_to(self.table.of_key(args[spec.first]), spec, args, caller)
         if spec.routing is Routing.KEY:
             if spec.blocking is not None:
-                return self.blocking.submit(spec, args, caller)
+                return self.blocking.submit(self, spec, args, caller)
             submit = self._submit_without_locks if self.locks is None else self.locks.spanning.submit
             return submit(spec, args, caller, script_of(self.keyspace, spec, args))
         if spec.routing is Routing.KEYSPACE:
@@ -212,6 +212,10 @@ class Dispatcher:
             primary_reads.submit(self, spec, args, caller, partial(atomic.submit, self, spec, args))
             return None
         return atomic.submit(self, spec, args, caller)
+
+    def is_for_txn_coordinator(self, spec: CommandSpec, args: list[bytes], caller: Caller) -> bool:
+        """As in `Router`."""
+        return self.locks is not None and self.locks.spanning.is_for_txn_coordinator(spec, args, caller)
 
     def may_span(self, request: Request) -> bool:
         """As in `Router`."""

@@ -7,7 +7,7 @@ keyspace on which terms the command runs: protocol, user, whether it may block, 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from functools import partial
 from typing import TYPE_CHECKING
@@ -16,6 +16,7 @@ from attrs import define, field
 
 from trio_dynomite.commands.long_replies import LongReply, Pieces
 from trio_dynomite.coordinator.counters import Counters
+from trio_dynomite.coordinator.requests.internal_commands import DROP, may_change
 from trio_dynomite.errors import CommandError, UnreadableError
 from trio_dynomite.protocol import replies
 from trio_dynomite.storage.reads import NOT_READ
@@ -45,6 +46,8 @@ class Executor:
     """Called with every request that failed here, also in a transaction or wrapper, and its error message."""
     keep_time: Callable[[], None] = field(default=lambda: None, init=False)
     """Called after each request, which may have taken long. Within one, the time stands still."""
+    why_elsewhere: Callable[[Iterable[bytes]], bytes | None] | None = field(default=None, init=False)
+    """As `HomeRouting.refusal`, while any key has its home elsewhere."""
     is_in_transaction: bool = field(default=False, init=False)
     """Whether the native core runs the commands of one, and calls `keep_time` after them."""
     replica_set: ReplicaSet | None = field(default=None, init=False)
@@ -90,6 +93,13 @@ class Executor:
             if not self._is_nested:
                 keyspace.effects = None
         elif batch is not None:
+            if (
+                self.why_elsewhere
+                and may_change(spec)
+                and spec is not DROP
+                and (refusal := self.why_elsewhere(spec.keys(args)))
+            ):
+                return refusal
             self.collect(replica_set, batch)
             if not spec.has_one_key:
                 batch.is_joint = True

@@ -76,7 +76,7 @@ class Failover:
     def replica_sets_changed(self, peer: Peer | None = None) -> None:
         """Update all replica sets; or those of a peer that connected, disconnected or changed its state."""
         table = self.table
-        for replica_set in table.replica_sets:
+        for replica_set in table.all_replica_sets:
             if peer is None or replica_set.is_shared or peer.name in replica_set.placement.all:
                 replica_set.lacks_keys = self._lacks_keys(replica_set)
                 replica_set.refresh(self.own)
@@ -89,7 +89,7 @@ class Failover:
 
     def _sharing(self) -> Iterator[Peer]:
         """Iterate over the peers that this node shares slots with."""
-        for replica_set in self.table.replica_sets:
+        for replica_set in self.table.all_replica_sets:
             if replica_set.is_shared:
                 yield from replica_set.everywhere()
                 yield from replica_set.learners

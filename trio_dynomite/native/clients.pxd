@@ -101,6 +101,7 @@ cdef class Client:
     cdef public bytes prefix  # of the names in its database; None for database 0
     cdef public Rights rights  # None if its user may do everything
     cdef public bint is_watching, is_tracking, is_queueing, is_subscribed  # its session's modes (`modes.pxi`)
+    cdef public bint has_written_abroad  # lately, so that it may have to read in another datacenter
     cdef public object remember  # takes the keys of its reads; None unless they are tracked
     cdef Buffer out
     cdef public bytes item_max  # `limits.item_size` in digits, if it is a client of memcached; else None

@@ -45,6 +45,7 @@ class Client:
     is_held: bool
     is_closed: bool
     is_watching: bool
+    has_written_abroad: bool
     is_tracking: bool
     is_queueing: bool
     is_subscribed: bool

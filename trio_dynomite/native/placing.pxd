@@ -18,6 +18,7 @@ cdef class Placer:
     cdef int multibulk_max
     cdef Ring ring
     cdef list replica_sets
+    cdef list homes  # as in `set_homes`
     cdef ReplicaSet several  # stands for the replica sets of keys that have more than one
     cdef Command asked  # the command of the last request as its client sent it
     cdef list words, keys  # the arguments and keys of the last request that Python has prepared; else None
@@ -35,6 +36,7 @@ cdef class Placer:
     cdef bint may_wait_for(self, size_t size) noexcept
     cdef ReplicaSet replica_set_of(self, const uint8_t* name, size_t size)
     cdef ReplicaSet _place(self, Client client, Command command, Request* request)
+    cdef ReplicaSet _unless_abroad(self, ReplicaSet replica_set, Client client, Request* request)
     cdef bint is_within_limits(self, Request* request) noexcept
     cdef int _name_keys(self, Client client, Request* request) except -1
     cdef int _prepare(self, Client client, Request* request) except -1

@@ -7,7 +7,7 @@ refusal.
 cimport cython
 from cpython.object cimport PyObject
 from libc.stdint cimport int64_t, uint8_t, uint32_t
-from libc.string cimport memcpy
+from libc.string cimport memcmp, memcpy
 
 from trio_dynomite.native.buffers cimport Packed, add, extend, pack_bytes, read_array, read_bytes, release
 from trio_dynomite.native.clients cimport Client, ReplicaSet
@@ -52,12 +52,32 @@ cdef class Placer:
         """Use a new ring, whose indexes refer to these replica sets."""
         self.ring, self.replica_sets = ring, replica_sets
 
+    def set_homes(self, list homes) -> None:
+        """Use the rules of `topology/homes.py`, in their order; None if no home is elsewhere. Each has the mark of a
+        database or None, a prefix, and whether its home is elsewhere."""
+        self.homes = homes
+
+    cdef ReplicaSet _unless_abroad(self, ReplicaSet replica_set, Client client, Request* request):
+        """Return the replica set of a placed request, or None if it may have to go to another datacenter."""
+        cdef int at = request.first
+        if self.homes is None or replica_set is None:
+            return replica_set
+        cdef Command command = <Command>request.command
+        if command.form == REGULAR and not command.writes:
+            if client is None or not (client.read_level or client.is_watching or client.has_written_abroad):
+                return replica_set
+        while at <= request.last:
+            if _is_abroad(self.homes, request.args[at], request.sizes[at]):
+                return None
+            at += request.step
+        return replica_set
+
     cdef ReplicaSet place(self, Client client, Request* request):
         """Give a request its command and the names of its keys. Return their replica set, `several`, or None if
         Python must take the request. Without a client, it comes from a node and has its names already."""
         cdef Command command = self.commands.find(request)
         self.asked = command
-        return None if command is None else self._place(client, command, request)
+        return None if command is None else self._unless_abroad(self._place(client, command, request), client, request)
 
     cdef ReplicaSet _place(self, Client client, Command command, Request* request):
         cdef Shape shape
@@ -98,7 +118,7 @@ cdef class Placer:
             return None  # the key might be evicted first
         if self.asked.find_keys(request) != BLOCKING:
             return None
-        cdef ReplicaSet replica_set = self._place_keys(client, request)
+        cdef ReplicaSet replica_set = self._unless_abroad(self._place_keys(client, request), client, request)
         if replica_set is None or replica_set is self.several or replica_set.is_away:
             return None
         for at in range(request.first, request.last + 1):
@@ -128,7 +148,7 @@ cdef class Placer:
         if self.place(client, request) is None:
             return None
         request.last = request.count - 2
-        return self._replica_set_of_keys(request) if self._name_keys(client, request) else None
+        return self._unless_abroad(self._place_keys(client, request), client, request)
 
     cdef size_t wanted(self, const uint8_t* at, const uint8_t* end) noexcept:
         """Return the size from which an incomplete request may be complete; 0 if Python must read it."""
@@ -272,7 +292,7 @@ cdef class Placer:
         data = Packed(self.queued_keys.data, self.queued_keys.data + self.queued_keys.size)
         for at in range(2, request.count):
             read_bytes(&data, &request.args[at], &request.sizes[at])
-        return replica_set
+        return self._unless_abroad(replica_set, client, request)
 
     cdef ReplicaSet _check_transaction(self, Request* request):
         """Return the replica set of another node's transaction, if the core can run all of it."""
@@ -291,6 +311,17 @@ cdef class Placer:
             if command is None or command.form == TRANSACTION or self._place(None, command, &one) is not replica_set:
                 return None
         return replica_set
+
+
+cdef bint _is_abroad(list homes, const uint8_t* name, size_t size) except -1:
+    cdef size_t marked = mark_size(name, size)
+    cdef bytes mark, prefix
+    for mark, prefix, is_elsewhere in homes:
+        if mark is not None and (<size_t>len(mark) != marked or memcmp(name, <const uint8_t*>mark, marked)):
+            continue
+        if <size_t>len(prefix) <= size - marked and not memcmp(name + marked, <const uint8_t*>prefix, len(prefix)):
+            return is_elsewhere
+    return False
 
 
 cdef int open_transaction(Request* request, Packed* commands) noexcept nogil:

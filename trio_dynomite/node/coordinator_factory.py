@@ -103,6 +103,7 @@ def build_coordinator(
     coordinator.common.topics[LATECOMERS] = Topic(
         coordinator.cluster.horizons.latecomers, coordinator.cluster.horizons.hear
     )
+    coordinator.homes.of_file = settings.homes.rules
     coordinator.moves.learning.rate = settings.repair.move_rate
     coordinator.moves.proposals.weights = {one.name: one.weight for one in settings.nodes}
     if settings.cluster.seeds is not None:

@@ -6,6 +6,7 @@ the call's name. A node answers None to a call that it does not know.
 
 from __future__ import annotations
 
+import enum
 from typing import Any, ClassVar, Self
 
 from trio_dynomite.errors import ProtocolError
@@ -531,6 +532,25 @@ class AskProgress(NodeCall):
     """Asks how far a node is in a move."""
 
     name, answer_form = b"progress", Progress
+
+
+class HomeStep(enum.IntEnum):
+    """What a node does in a change of homes (`coordinator/homes/steps.py`)."""
+
+    KNOW = 0
+    DRAIN = 1
+    CLOSE = 2
+    READ = 3
+    GIVE_WAY = 4
+
+
+class TakeHomeStep(NodeCall):
+    """Asks for a step in the change with this number. The answer is "" when it is done, or the obstacle."""
+
+    name = b"home"
+    step: HomeStep
+    number: int
+    cluster_map: bytes
 
 
 # Uncommitted tails (`coordinator/replication/tails.py`).

@@ -219,6 +219,8 @@ class Hello(Message):
     flags: int = 0
     steady_ms: int | None = None
     identity: Any = None
+    takeover: int = 0
+    """`Homing.number`, while the cluster map has a takeover (`coordinator/homes/`)."""
 
 
 class Welcome(Message):
@@ -234,6 +236,8 @@ class Welcome(Message):
     flags: int = 0
     steady_ms: int | None = None
     identity: Any = None
+    takeover: tuple[list[bytes], bytes] | None = None
+    """The members and the cluster map, while that has a takeover."""
 
 
 def report_in(greeting: Hello | Welcome) -> Report:

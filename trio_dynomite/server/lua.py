@@ -74,6 +74,9 @@ def host_scripts(server: Server) -> ScriptHost:
         # On the copies of the transaction coordinator, a script may use any key.
         if not server.script_holds_locks and (refusal := _why_not_here(coordinator, spec, args)) is not None:
             raise (OutOfReachError if coordinator.keyspace.reach is None else ElsewhereError)(refusal)
+        routing = coordinator.homes.routing
+        if routing.is_divided and (refusal := routing.why_not_in_script(spec.keys(args))) is not None:
+            return refusal
         # As in Redis, a script that has begun to write may finish.
         if (
             coordinator.eviction.is_full

@@ -39,7 +39,7 @@ from trio_dynomite.coordinator.requests.internal_commands import (
     uses_of,
 )
 from trio_dynomite.coordinator.requests.primary_reads import compares_first
-from trio_dynomite.data.databases import MARK
+from trio_dynomite.data.databases import MARK, prefix_of
 from trio_dynomite.errors import CommandError
 from trio_dynomite.native import why_missing
 from trio_dynomite.protocol import replies
@@ -51,9 +51,11 @@ from trio_dynomite.server.modes import MONITORED, TIMED
 from trio_dynomite.server.paced import STREAM_BYTES, TURN_BYTES, Paced
 from trio_dynomite.storage.in_core import InCore
 from trio_dynomite.storage.reads import NOT_READ
+from trio_dynomite.topology.homes import NO_HOME
 
 if TYPE_CHECKING:
     from trio_dynomite.access.user import User
+    from trio_dynomite.coordinator.homes.routing import HomeRouting
     from trio_dynomite.coordinator.replication.sending import Sender
     from trio_dynomite.coordinator.routing.table import RoutingTable
     from trio_dynomite.native.clients import Client, Rights
@@ -216,10 +218,10 @@ class NativeServer:
             self.server.monitors.show(session, lookup(args), args, session.database)
 
     def _has_trouble(self) -> bool:
-        """Whether storage may refuse writes, or has lost keys."""
+        """Whether storage may refuse writes or has lost keys, or a home moves."""
         eviction, store = self.server.coordinator.eviction, self.server.coordinator.store
         may_refuse = eviction.is_limited and bool(not eviction.limit or store.health.refusal)
-        return may_refuse or store.may_forget
+        return may_refuse or store.may_forget or self.server.homes.routing.is_moving
 
     # Turns
 
@@ -376,6 +378,16 @@ def _set_ring(core: Core, table: RoutingTable, sender: Sender) -> None:
     core.placer.set_ring(Ring(table.ring.partitioner, bounds, numbers), natives)
 
 
+def _rules_for_core(routing: HomeRouting) -> list[tuple[bytes | None, bytes, bool]] | None:
+    """Return the homes as `Placer.set_homes` takes them."""
+    rules: list[tuple[bytes | None, bytes, bool]] = []
+    for scope, home in routing.homing.now.rules():
+        marks = [prefix_of(scope), *[b""] * (not scope)] if isinstance(scope, int) else [None]
+        prefix = scope if isinstance(scope, bytes) else b""
+        rules += [(mark, prefix, home not in (NO_HOME, routing.here)) for mark in marks]
+    return rules if routing.is_divided else None
+
+
 def native_server(server: Server) -> NativeServer | None:
     """Make the core for a server, where it can be of use."""
     coordinator = server.coordinator
@@ -406,6 +418,9 @@ def native_server(server: Server) -> NativeServer | None:
         return None if is_observed else script_calls.begin(keyspace, may_write)
 
     server.scripts.native_calls = begin_script
+    routing = coordinator.homes.routing
+    routing.on_change.append(lambda: placer.set_homes(_rules_for_core(routing)))
+    placer.set_homes(_rules_for_core(routing))
     core.skipped_after = lambda failure: replies.error(refusal_after(failure))
     core.may_answer = coordinator.quorums.leased.may_answer
     core.script_announces = partial(of_script, coordinator.router)

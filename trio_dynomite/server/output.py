@@ -6,15 +6,18 @@ Replies need no limit, because the server stops reading from a client that does 
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import TYPE_CHECKING
+from typing import Protocol
 
 from attrs import field, frozen
 
 from trio_dynomite.config.units import parse_output_limits
 from trio_dynomite.server.modes import MONITORING, SUBSCRIBED
 
-if TYPE_CHECKING:
-    from trio_dynomite.server.outbox import Outbox
+
+class Reader(Protocol):
+    """A client, as far as its limits need it."""
+
+    too_slow_since_s: float
 
 
 @frozen
@@ -31,7 +34,7 @@ class OutputLimit:
     def _calm(self) -> int:
         return min(self.hard or 1 << 62, self.soft or 1 << 62)
 
-    def is_passed(self, session: Outbox, unread: int, now_s: float) -> bool:
+    def is_passed(self, session: Reader, unread: int, now_s: float) -> bool:
         """Whether the output exceeds the hard limit, or the soft one for too long."""
         if 0 < self.hard < unread:
             return True
@@ -48,11 +51,11 @@ DEFAULT_LIMITS: Mapping[str, OutputLimit] = {
 """Redis's limits, but also for clients that track keys; `slave` is for MONITOR, as in Redis."""
 
 
-def class_of(session: Outbox) -> str:
-    """Return the class of limits for a session."""
-    if session.modes & MONITORING:
+def class_of(modes: int) -> str:
+    """Return the class of limits for a session in these modes."""
+    if modes & MONITORING:
         return "slave"
-    return "pubsub" if session.modes & SUBSCRIBED else "normal"
+    return "pubsub" if modes & SUBSCRIBED else "normal"
 
 
 def parse_limits(text: bytes, now: Mapping[str, OutputLimit]) -> dict[str, OutputLimit]:

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 from attrs import define, field
 
 from trio_dynomite.errors import UnreadableError
+from trio_dynomite.model import Level
 from trio_dynomite.protocol.pipe import Lost
 from trio_dynomite.server.outbox import Outbox, Place
 
@@ -71,6 +72,12 @@ class Paced(Outbox):
     last_active_s: float = field(default=0.0, init=False)
     last_command: str = field(default="NULL", init=False)
     commands: int = field(default=0, init=False)
+    read_level: Level = field(init=False)
+    write_level: Level = field(init=False)
+    written_abroad: dict[bytes, tuple[float, str]] = field(factory=dict, init=False)
+    """The names that it has written in other datacenters: until when it reads them there, and where."""
+    homes_written: frozenset[str] = field(default=frozenset(), init=False)
+    """Those datacenters, until WAIT has confirmed the writes."""
     input: Input | None = field(default=None, init=False)
     """Its socket, if it has one."""
     _backlog: list[Any] = field(factory=list, init=False)
@@ -122,6 +129,16 @@ class Paced(Outbox):
         """Whether its command blocks, or CLIENT PAUSE holds it back."""
         blocked = bool(self._queue) and self._queue[-1].is_blocked and self._is_put_off
         return blocked or self in self.server.pause.held
+
+    @property
+    def is_in_core(self) -> bool:
+        """Whether the native core has begun requests of it that have not ended."""
+        return self.client is not None and self.client.has_work() and not self._keeps_back
+
+    def places_under_way(self) -> list[Place]:
+        """Return the places of its unanswered requests, except one that may wait forever."""
+        places = [place for place in self._queue if place.reply is None and place is not self._endless]
+        return places[:-1] if self.server.coordinator.blocking.has(self) else places
 
     def take_start(self, most: int) -> bytes:
         """Take the beginning of an incomplete request out of the reader, unless it is larger than `most`."""

@@ -27,6 +27,7 @@ from trio_dynomite.server.audience import Audience
 from trio_dynomite.server.client_ids import ClientIds
 from trio_dynomite.server.current_functions import CurrentFunctions
 from trio_dynomite.server.databases import Databases
+from trio_dynomite.server.homes import Homeward
 from trio_dynomite.server.idle import IdleClients
 from trio_dynomite.server.lua import host_scripts
 from trio_dynomite.server.majority import Majority
@@ -127,6 +128,7 @@ class Server:
     sentinel: Sentinel = field(init=False)
     tracking: TrackingTable = field(init=False)
     pause: Pause = field(init=False)
+    homes: Homeward = field(init=False)
     shares: Shares = field(init=False)
     idle: IdleClients = field(init=False)
     keepalive_s: int = field(init=False)
@@ -173,6 +175,7 @@ class Server:
         report.listen(self)
         self._ids = ClientIds(self.coordinator)
         self.pause = Pause(self)
+        self.homes = Homeward(self.coordinator, self.coordinator.homes.routing, self.clients, self.after)
         self.idle = IdleClients(self)
         self.idle.set_timeout(ceil(self.settings.timeouts.idle))
         self.keepalive_s = ceil(self.settings.timeouts.keepalive)
@@ -349,7 +352,7 @@ class Server:
 
     def check_output(self, session: Outbox, unread: int) -> None:
         """Disconnect `session` when it leaves too many bytes unread of what it is sent."""
-        limit = self.pushes_limits[class_of(session)]
+        limit = self.pushes_limits[class_of(session.modes)]
         if unread <= limit.calm:
             session.too_slow_since_s = 0.0
         elif limit.is_passed(session, unread, self.coordinator.turn.mono_s):

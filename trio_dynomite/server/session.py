@@ -19,6 +19,7 @@ from trio_dynomite.commands.spec import CommandSpec, Gather, Routing
 from trio_dynomite.commands.table import QUICK, find, lookup
 from trio_dynomite.coordinator.forwarding.parts import keys_here
 from trio_dynomite.coordinator.forwarding.pipeline import divide
+from trio_dynomite.coordinator.homes import pipelines
 from trio_dynomite.coordinator.replication.wait import Unconfirmed
 from trio_dynomite.coordinator.requests.announcements import refusal_after
 from trio_dynomite.coordinator.requests.internal_commands import RUNS_SCRIPTS, uses_of
@@ -30,7 +31,16 @@ from trio_dynomite.protocol import replies
 from trio_dynomite.protocol.foreign import ForeignProtocolError
 from trio_dynomite.protocol.replies import is_failure
 from trio_dynomite.protocol.requests import Limits, RequestReader
-from trio_dynomite.server import current_functions, failures, guards, libraries, peer_users, permission
+from trio_dynomite.server import (
+    current_functions,
+    failures,
+    guards,
+    libraries,
+    peer_users,
+    permission,
+    transaction,
+)
+from trio_dynomite.server.deferred import intercept
 from trio_dynomite.server.lua import for_nodes
 from trio_dynomite.server.modes import (
     GATED,
@@ -51,6 +61,7 @@ from trio_dynomite.server.transaction import Transaction, databases_of
 
 if TYPE_CHECKING:
     from trio_dynomite.access.user import User
+    from trio_dynomite.coordinator.requests.router import Router
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
     from trio_dynomite.native.clients import Client
 
@@ -200,6 +211,7 @@ class Session(Paced):
         """Tell the native core its modes."""
         tracking, table = self.tracking, self.server.tracking
         client.is_watching, client.is_queueing = self.lanes.is_watching, self.transaction is not None
+        client.has_written_abroad = bool(self.written_abroad)
         client.is_subscribed, client.is_tracking = bool(self.modes & SUBSCRIBED), tracking is not None
         client.remember = partial(table.remember_keys, self) if tracking and tracking.remembers else None
 
@@ -272,7 +284,8 @@ class Session(Paced):
     @property
     def is_plain(self) -> bool:
         """Whether the native core may run its next request: none is pending, and no mode needs Python."""
-        return not ((self.modes and self._needs_python) or self._is_busy or self.reader.is_within)
+        needs_python = (self.modes and self._needs_python) or self.server.homes.takes_all_writes(self)
+        return not (needs_python or self._is_busy or self.reader.is_within)
 
     @property
     def _needs_python(self) -> bool:
@@ -294,6 +307,11 @@ class Session(Paced):
         """Whether the deadline that the client has set for its writes has passed."""
         return self.lanes.until_ms <= self.server.coordinator.turn.steady_ms
 
+    @property
+    def _is_special(self) -> bool:
+        """Whether each of its commands takes the long way."""
+        return bool(self.modes or self.server.modes or self.is_late or self.server.homes.concern(self))
+
     def _run_all(self, commands: list[list[bytes]], size: int) -> None:
         self.last_active_s = self.server.coordinator.turn.mono_s
         self.commands += len(commands)
@@ -311,10 +329,41 @@ class Session(Paced):
     def _run(self, commands: list[list[bytes]]) -> None:
         self.last_active_s = self.server.coordinator.turn.mono_s  # they may have been delayed
         goes_together = len(commands) > 1
+        if goes_together and self.server.homes.concern(self) and self._run_as_one(commands):
+            return
         while commands and (commands := self._run_each(commands, goes_together)):
             rest = commands[self._run_together(commands) :]
             # What may not go together now goes one by one.
             goes_together, commands = len(rest) < len(commands), rest
+
+    def _run_as_one(self, commands: list[list[bytes]]) -> bool:
+        """Send the first commands to their home as a transaction, if that saves round trips."""
+        server = self.server
+        if self.modes & ~GATED or server.modes & MONITORED or self.is_late or self.lanes.is_watching:
+            return False
+        requests = server.homes.together(self, commands, self._may_run_now)
+        if not requests or self is server.functions.late:
+            return False
+        if self._queue:
+            self._put_off(commands, lambda: self._queue)
+            return True
+
+        def done(reply: bytes) -> None:
+            place.done(pipelines.replies_of(reply, len(requests)))
+
+        self.last_command = requests[-1][0].name
+        reply = intercept(self, partial(transaction.run, self, requests, []), done)
+        place = self.stall()
+        place.requests, place.specs = len(requests), [spec for spec, _ in requests]
+        if reply is not None:
+            done(reply)
+        self._put_off(commands[len(requests) :])
+        return True
+
+    def _may_run_now(self, spec: CommandSpec, args: list[bytes]) -> bool:
+        if self.modes & GATED and self.server.gate(self, spec, args) is not None:
+            return False
+        return bool(self._queue) or self._must_wait_for(args) is None
 
     def _run_each(self, commands: list[list[bytes]], goes_together: bool) -> list[list[bytes]]:
         """Run commands; those from the first on that might go to another node together, if that is wanted."""
@@ -322,7 +371,7 @@ class Session(Paced):
         server, queue, joints = self.server, self._queue, self.lanes.joints
         coordinator, timed_s, started = server.coordinator, server.statistics.tallies.timed_s, perf_counter()
         spec_of, locate, submit_to = QUICK.get, coordinator.table.locate, coordinator.router.submit_to
-        is_special, first_renamed = self.modes or server.modes or self.is_late, self._first_renamed
+        is_special, first_renamed = self._is_special, self._first_renamed
         counts: dict[str, int] = {}
         last: CommandSpec | None = None
         since = size_out = number = 0
@@ -354,7 +403,7 @@ class Session(Paced):
                     self._put_off(commands[number:], waits_for)
                     break
                 reply = self.run(args)
-                is_special, first_renamed = self.modes or server.modes or self.is_late, self._first_renamed
+                is_special, first_renamed = self._is_special, self._first_renamed
             if reply is None:
                 if last is not None and last.write:
                     self.unanswered.add(last.write_kind, replica_set)
@@ -495,15 +544,16 @@ class Session(Paced):
             if spec.routing is Routing.KEYSPACE:
                 self.share = self.share_for(spec)
             self._is_apart = was_apart or bool(self.modes & QUIET)
-            if self.database or spec.name in _CHANGED or max(args) >= MARK:
-                reply = self._submit_changed(spec, args)
+            router: Router = self.server.coordinator.router
+            if self.database or spec.name in _CHANGED or max(args) >= MARK or self.server.homes.concern(self):
+                router, reply = self._submit_changed(spec, args)
             else:
-                reply = self.server.coordinator.router.submit(spec, args, self)
+                reply = router.submit(spec, args, self)
             self._is_apart = was_apart
             if reply is None and spec.blocking is not None:
                 self.last_blocking = spec, args
             if reply is None and spec.write:
-                self.unanswered.add_requests(self.server.coordinator.router, [(spec, args)])
+                self.unanswered.add_requests(router, [(spec, args)])
         self.server.statistics.tallies.ran(self, spec.name, args, perf_counter() - started)
         return reply
 
@@ -515,13 +565,14 @@ class Session(Paced):
             return self.server.shares.as_replica()
         return None
 
-    def _submit_changed(self, spec: CommandSpec, args: list[bytes]) -> bytes | None:
+    def _submit_changed(self, spec: CommandSpec, args: list[bytes]) -> tuple[Router, bytes | None]:
         try:
-            request = for_nodes(self, spec, args, self.database)
+            named, words = for_nodes(self, spec, args, self.database)
+            router = self.server.homes.router(self, [spec], named.keys(words))
         except CommandError as refusal:
             self.server.statistics.tallies.failed(spec.name, str(refusal))
-            return replies.error(str(refusal))
-        return self.server.coordinator.router.submit(*request, self)
+            return self.server.coordinator.router, replies.error(str(refusal))
+        return router, router.submit(named, words, self)
 
     def _execute_tracked(self, spec: CommandSpec, args: list[bytes]) -> bytes | None:
         table = self.server.tracking
@@ -565,6 +616,10 @@ class Session(Paced):
             if spec is not None and spec.takes(len(args)) and pause.holds(self, spec, args):
                 held = spec
                 return lambda: pause.holds(self, held, args)
+        if self.server.homes.routing.is_moving and (
+            move := self.server.homes.hold(self, self._names_in(args))
+        ):
+            return move
         locks = self.server.coordinator.router.locks if self.lanes.joints else None
         if locks and not locks.spanning.may_follow(self.lanes, find(args)):
             return lambda: self.lanes.joints
@@ -591,6 +646,23 @@ class Session(Paced):
             return lambda: self.server.functions.has(self)
         return None
 
+    def _names_in(self, args: list[bytes]) -> list[bytes] | None:
+        """Return the names of the keys that a command uses now; None if it does not name them all."""
+        spec, queued = find(args), self.transaction
+        if spec is None or not spec.takes(len(args)) or (queued is not None and spec.name != "exec"):
+            return []
+        requests = [(spec, args)] if queued is None else queued.requests
+        if any(
+            [
+                one.name in ("copy", "move") or (one.name in RUNS_SCRIPTS and not one.keys(words))
+                for one, words in requests
+            ]
+        ):
+            return None
+        each = zip(requests, databases_of(self, requests), strict=True)
+        names = [name_of(database, key) for (one, words), database in each for key in one.keys(words)]
+        return names if queued is None else [*names, *self.watched]
+
     def _announces_too_early(self, args: list[bytes]) -> bool:
         """Whether a command is a push or a message that would overtake earlier writes."""
         spec = find(args)
@@ -599,11 +671,10 @@ class Session(Paced):
         locks = self.server.coordinator.router.locks
         if locks and locks.spanning.are_at_txn_coordinator(self.lanes, len(self._queue)):
             return False
-        if self.transaction is None:
-            return self.unanswered.hold_requests(self.server.coordinator.router, [(spec, args)])
-        return spec.name == "exec" and self.unanswered.hold_requests(
-            self.server.coordinator.router, self.transaction.requests
-        )
+        if self.transaction is not None and spec.name != "exec":
+            return False
+        requests = [(spec, args)] if self.transaction is None else self.transaction.requests
+        return self.unanswered.hold_requests(self.server.homes.likely_router(self, requests), requests)
 
     @property
     def commands_begun(self) -> int:

@@ -55,7 +55,8 @@ def _watch(session: Session, args: list[bytes]) -> bytes | None:
     keys, keyspace = transaction.unwatched(session, args), coordinator.keyspace
     if keyspace.wants_events or not (keyspace.store.capabilities.is_in_memory and keys):
         return None
-    replica_sets = coordinator.table.of_keys(keys)
+    router = session.server.homes.router(session, [VERSIONS], keys)
+    replica_sets = router.table.of_keys(keys)
     for one in replica_sets:
         is_current = one.acks[level] == 0 or coordinator.quorums.is_leased(one, VERSIONS, level)
         if not (one.is_ready and is_current):

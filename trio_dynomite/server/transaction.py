@@ -33,7 +33,7 @@ from trio_dynomite.commands.spec import CommandSpec, Routing
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.coordinator.multi_key import atomic
 from trio_dynomite.coordinator.requests.announcements import of_requests
-from trio_dynomite.coordinator.requests.internal_commands import VERSIONS
+from trio_dynomite.coordinator.requests.internal_commands import TRANSACTION, VERSIONS
 from trio_dynomite.coordinator.requests.versions import versions_in
 from trio_dynomite.data.databases import split
 from trio_dynomite.errors import CommandError
@@ -48,6 +48,7 @@ from trio_dynomite.server.modes import GATED, MULTI
 from trio_dynomite.server.tracking import end_caching, may_read
 
 if TYPE_CHECKING:
+    from trio_dynomite.coordinator.requests.router import Router
     from trio_dynomite.server.outbox import Place
     from trio_dynomite.server.session import Session
 
@@ -164,18 +165,30 @@ def _submit(
     commands = [
         _for_nodes(session, *one, shares=not watched) for one in zip(requests, databases, strict=True)
     ]
-    submit = partial(
-        atomic.submit_transaction, session.server.coordinator.router, extended(commands), watched, session
-    )
+    try:
+        router = _router_of(session, requests, commands, watched)
+    except CommandError as refusal:
+        return error(str(refusal))
+    submit = partial(atomic.submit_transaction, router, extended(commands), watched, session)
     if watched and (
         new := [args for spec, args in requests if session.server.scripts.is_new(spec.name, args)]
     ):
         submit = partial(reply_of, session, partial(_share_after, session, submit, new), stalls=True)
     reply = session.server.tracking.submit_transaction(session, requests, submit) if is_tracked else submit()
     if reply is None:
-        session.unanswered.add_requests(session.server.coordinator.router, requests)
+        session.unanswered.add_requests(router, requests)
     _count(session, requests, perf_counter() - started)
     return reply
+
+
+def _router_of(
+    session: Session, requests: list[Request], commands: list[Command], watched: list[tuple[bytes, int]]
+) -> Router:
+    if not session.server.homes.concern(session):
+        return session.server.coordinator.router
+    names = [name for spec, args in commands if spec and isinstance(args, list) for name in spec.keys(args)]
+    specs = [TRANSACTION, *[spec for spec, _ in requests]]
+    return session.server.homes.router(session, specs, [*names, *[name for name, _ in watched]])
 
 
 def _share_after(

@@ -406,6 +406,14 @@ class SimCluster:
             self._node(node).coordinator.table.of_key(key.encode(errors="surrogateescape")).local_names
         )
 
+    def homes(self, node: str) -> tuple[dict[object, str], bool, bool]:
+        """A node's homes by prefix, database or "default"; whether they move; whether a takeover is open."""
+        homing = self._node(node).coordinator.homes.routing.homing
+        rules: dict[object, str] = {
+            "default" if one is None else one: home for one, home in homing.now.rules()
+        }
+        return rules, homing.following is not None, bool(homing.taken_from)
+
     def key_of(self, node: str, prefix: str = "k") -> str:
         """A key of which this node is the primary while all nodes serve."""
         keys = (f"{prefix}{number}" for number in range(10_000))

@@ -19,6 +19,7 @@ from msgspec.structs import replace
 from trio_dynomite.errors import ProtocolError
 from trio_dynomite.model import Node
 from trio_dynomite.topology.datacenter_ring import Rack
+from trio_dynomite.topology.homes import Homing
 from trio_dynomite.topology.partitioner import SLOT_COUNT
 
 VOTERS_MAX = 5
@@ -83,6 +84,8 @@ class ClusterMap(msgspec.Struct, array_like=True, frozen=True):
     """The nodes' files give the targets, not the planner."""
     ring_size: int = 0
     """The stored form of `positions`: 0 for the slots, as in the cluster maps of 0.3.0."""
+    homing: Homing | None = None
+    """None until a command has changed the homes, which the nodes' files give."""
 
     @property
     def positions(self) -> int:

@@ -242,7 +242,7 @@ def test_long_script_whose_keys_cannot_be_locked_in_time_gets_noreplicas(
     ).read
     client = cluster.client(next(name for name in cluster.names if name != node.name))
     # A node on a busy machine waits longer, and so gets the transaction coordinator's error.
-    post = client.connection.node.coordinator.router.locks.spanning.txn_coordinator.post
+    post = client.connection.node.coordinator.router.locks.txn_coordinator.post
     post.deadlines.request_timeout_s += 0.5
     script = "for i = 1, 30000 do end return redis.call('INCR', ARGV[1])"
 

@@ -26,6 +26,7 @@ from trio_dynomite.cluster.roster import Roster
 from trio_dynomite.membership.member import decode_member, encode_member
 from trio_dynomite.protocol.frames import PROTOCOL
 from trio_dynomite.protocol.messages import AskMembers, Claim, Hello, MemberList, Refuse, Report, Welcome
+from trio_dynomite.topology.homes import Homes, Homing
 
 Certified = Callable[[str, str, tuple[str, str]], str | None]
 """Checks a caller's name, host, and (datacenter, rack) against its certificate. Returns what is wrong."""
@@ -56,7 +57,11 @@ class Handshake:
         settings, node = self.roster.settings, self.roster.node
         who = PROTOCOL, settings.cluster, settings.fingerprint, node.name, node.datacenter, node.rack
         member = encode_member(self.members.table.own)
-        return Hello(*who, member=member, identity=self.claim(callee=peer.name), **asdict(report))
+        identity, takeover = (
+            self.claim(callee=peer.name),
+            self._homing.number if self._homing.taken_from else 0,
+        )
+        return Hello(*who, member=member, identity=identity, takeover=takeover, **asdict(report))
 
     def why_not_welcome(self, peer: Peer, welcome: Welcome, claim: Claim) -> str | None:
         """Why the node that has accepted this one cannot be `peer`; None if it is."""
@@ -138,6 +143,29 @@ class Handshake:
         return MemberList(
             self.identity.name, self.members.table.packed(), self.claim(), self.members.table.known_map.packed
         )
+
+    # Takeovers of homes: a node must know of one before it sends any record
+
+    @property
+    def _homing(self) -> Homing:
+        cluster_map = self.members.cluster_map
+        return (cluster_map and cluster_map.homing) or Homing(Homes())
+
+    @property
+    def takeover(self) -> tuple[list[bytes], bytes] | None:
+        """As in `Welcome`."""
+        table = self.members.table
+        return (table.packed(), table.known_map.packed) if self._homing.taken_from else None
+
+    def hear_takeover(self, welcome: Welcome) -> None:
+        """Take the cluster map of a peer that has accepted this node. It may change the members."""
+        if welcome.takeover is not None:
+            members, cluster_map = welcome.takeover
+            self.members.exchanges.hear(map(decode_member, members), cluster_map)
+
+    def lacks_takeover(self, hello: Hello) -> bool:
+        """Whether this node must call first. A HELLO has no room for a cluster map."""
+        return hello.takeover > self._homing.number
 
     # Later changes
 

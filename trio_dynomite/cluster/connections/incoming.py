@@ -172,10 +172,16 @@ class Incoming:
             self._refuse(hello.name, refusal)
             return
         peer, report = roster.peers[hello.name], report_in(hello)
+        if callers.handshake.lacks_takeover(hello):
+            self._end(Goodbye("I lack your cluster map, and call you for it"))
+            roster.neighbours.call(peer)
+            roster.on_called(peer)
+            return
         self._serve(peer, claim.run)
         identity = callers.handshake.welcome(peer, claim)
         callers.lag.heard(peer, report)
         welcome = Welcome(roster.node.name, identity=identity, **asdict(callers.heartbeats.report(peer)))
+        welcome.takeover = callers.handshake.takeover
         self.pipe.write(welcome.encoded())
         callers.heartbeats.hear(peer, claim.run, report)
         roster.on_called(peer)

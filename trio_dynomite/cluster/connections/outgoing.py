@@ -131,6 +131,9 @@ class Outgoing:
         if reason := dialer.handshake.why_not_welcome(peer, welcome, claim):
             link.close(reason)
             return
+        dialer.handshake.hear_takeover(welcome)
+        if link.is_closed:
+            return
         report = report_in(welcome)
         dialer.lag.heard(peer, report)
         link.is_open = link.was_welcome = True

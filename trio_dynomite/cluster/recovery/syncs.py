@@ -124,11 +124,11 @@ class Syncs:
                 if peer.name not in self.under_way:
                     self._copy(peer)
 
-    def start_over(self) -> None:
-        """Read all peers again: this node has forgotten records that it may have got from them."""
-        for sync in self:
+    def start_over(self, among: Callable[[Peer], bool] = lambda peer: True) -> None:
+        """Read the peers again: this node has forgotten records that it may have got from them."""
+        for sync in [sync for sync in self if among(sync.peer)]:
             sync.void()
-        for peer in self.roster.peers.values():
+        for peer in filter(among, self.roster.peers.values()):
             peer.unsync()
 
     def ask_for_withheld(self) -> None:
@@ -244,6 +244,6 @@ class Syncs:
         ended.note_read()
         agreed = enumerate(ended.primaries) if ended.ring_digest == roster.own.ring.digest else ()
         peer.agreed = frozenset(number for number, primary in agreed if primary == roster.node.name)
-        if roster.coordinator.table.is_changing:  # quorums may have waited for this previous replica
+        if roster.coordinator.table.is_changing_anywhere:  # quorums may have waited for this previous replica
             roster.coordinator.failover.replica_sets_changed(peer)
         roster.coordinator.failover.synced()

@@ -74,6 +74,10 @@ class Conflicts:
     turn: Turn
     log: Callable[..., None]
     count: int = 0
+    far_key: bytes | None = None
+    """The key of the last one, if the other write was another datacenter's."""
+    is_taken: Callable[[bytes], bool] = lambda key: False
+    """Whether a former home rolls its writes of a key back."""
     is_in_doubt: Callable[[bytes], bool] = lambda key: False
     """Whether this node's last write of a key was not acknowledged, and may be rolled back."""
     are_in_order: Callable[[int], bool] = lambda node: False
@@ -263,9 +267,11 @@ class Conflicts:
 
     def _found(self, key: bytes, theirs: int) -> None:
         # After a kill, acknowledged writes are in doubt, too. Another datacenter's write rolls nothing back.
-        if is_hidden(key) or (self.is_in_doubt(key) and theirs & NODE_MASK not in self._far):
+        is_far = theirs & NODE_MASK in self._far
+        if is_hidden(key) or self.is_taken(key) or (self.is_in_doubt(key) and not is_far):
             return
         self.count += 1
+        self.far_key = key[:_KEY_BYTES] if is_far else None
         if self.turn.mono_s >= self._logs_s:
             self._logs_s = self.turn.mono_s + _LOG_S
             shown = key[:_KEY_BYTES].decode("utf-8", "replace")

@@ -20,7 +20,7 @@ from functools import partial
 from math import inf
 from typing import TYPE_CHECKING, Any
 
-from attrs import define, field
+from attrs import Factory, define, field
 
 from trio_dynomite.cluster.replication.batch import nothing_done
 from trio_dynomite.commands.keyspace import BLOCKED, Keyspace
@@ -118,6 +118,12 @@ class Blocked(Request):
 
     blocking: Blocking = field(kw_only=True)
     owner: Caller = field(kw_only=True)
+    router: Router = field(kw_only=True)
+    """That of its keys' home."""
+    next_router: Router | None = field(
+        default=Factory(lambda self: self.router, takes_self=True), kw_only=True
+    )
+    """Another one after a change of the homes; None while its home moves."""
     key_waits: list[KeyWait] = field(factory=list)
     place: Waiter | None = None
     """Gets the reply; None while the command is being submitted."""
@@ -173,10 +179,10 @@ class Blocked(Request):
         """Try all key waits in the order of the keys. Return the reply, or None if it comes later."""
         if self.spec.name == "xreadgroup" and len(self.key_waits) > 1:
             self.is_checking = True
-            check_groups(self.blocking.router, self.args, (self.read_level, self.write_level), self._checked)
-        elif self.spec.name == "xread" and reads_everywhere(self.blocking.router, self):
+            check_groups(self.router, self.args, (self.read_level, self.write_level), self._checked)
+        elif self.spec.name == "xread" and reads_everywhere(self.router, self):
             self.is_checking = True  # a primary that finds nothing asks nobody
-            compare(self.blocking.router, self.spec.keys(self.args), self.read_level, self._checked)
+            compare(self.router, self.spec.keys(self.args), self.read_level, self._checked)
         self._go_on()
         if self.reply is None:
             self.place = self.owner.block()
@@ -222,7 +228,14 @@ class Blocked(Request):
                 # Take nothing for a client that has given up. After a pause, a write may precede the timeout.
                 late = self.null if self.waits else nothing_done("the deadline of this connection has passed")
                 self.finish(late if self.ending is None else self.ending)
-            elif any([replica_set.is_retired for replica_set in self._replica_sets]):
+            elif self.next_router is None:
+                self._leave_all()
+                self._make_due(*self.key_waits)
+                if self.is_expired:
+                    self.finish(self.null)
+                return
+            elif self.next_router is not self.router or any([one.is_retired for one in self._replica_sets]):
+                self.router = self.next_router
                 self._wait_again()
             elif key_wait is not None and not key_wait.is_parked:
                 self._attempt(key_wait)
@@ -281,7 +294,7 @@ class Blocked(Request):
         key_wait.replica_set.use()
         if self.move is not None and self.move.is_due:
             self.executed = self.is_checking = True
-            self.move.attempt(self.blocking.router, self, self._moved)
+            self.move.attempt(self.router, self, self._moved)
         elif key_wait.replica_set.may_block(self.write_level if self.spec.write else self.read_level):
             if self.blocking.when_usable(self.spec.keys(key_wait.args), partial(self._unpark, key_wait)):
                 self._attempt_here(key_wait)
@@ -427,7 +440,7 @@ class Blocked(Request):
         if self.place is not None:
             self.place.done(reply)
         elif self.is_gone and (request := to_put_back(self.spec, self.args, reply)) is not None:
-            ask(self.blocking.router, lookup(request), request, (self.read_level, self.write_level), NOBODY)
+            ask(self.router, lookup(request), request, (self.read_level, self.write_level), NOBODY)
 
     def _leave_all(self) -> None:
         for key_wait in self.key_waits:
@@ -444,7 +457,7 @@ class Blocked(Request):
             key_wait.peer = None
 
     def _wait_again(self) -> None:
-        """Wait in the queues of the new primaries: the ring has changed."""
+        """Wait in the queues of the new primaries: the ring or the home has changed."""
         self._leave_all()
         old, self.key_waits, self._passed, self._replica_sets = self.key_waits, [], 0, set()
         for key_wait in old:
@@ -457,10 +470,10 @@ class Blocked(Request):
 
     def key_wait(self, args: list[bytes], *, was_tried: bool = False) -> None:
         """Wait for the keys of `args`, each at its replica set."""
-        if self.spec.name in MOVES and self.blocking.is_for_txn_coordinator(self.spec, args, self):
+        if self.spec.name in MOVES and self.router.is_for_txn_coordinator(self.spec, args, self):
             self.move, self.spec = Move(self.spec, args), AWAIT
             self.args = args = [AWAIT.name.encode(), args[1]]
-        parts = split(self.blocking.router, self.spec, args)
+        parts = split(self.router, self.spec, args)
         for replica_set, part in parts:
             self.key_waits.append(KeyWait(replica_set, part, self.blocking.next_token(), was_tried=was_tried))
             self._replica_sets.add(replica_set)
@@ -517,10 +530,7 @@ class Blocking:
     call_again: Callable[[list[bytes], int], None] = field(init=False)
     """Has the commands behind a number in the queues of these keys called."""
     when_free: Callable[[list[bytes], Callable[[], None]], bool] = lambda keys, then: True
-    is_for_txn_coordinator: Callable[[CommandSpec, list[bytes], Caller], bool] = lambda spec, args, caller: (
-        False
-    )
-    """As in `locks/recalls.py` and `locks/spanning.py`."""
+    """As in `locks/recalls.py`."""
     room: WaitingRoom = field(factory=WaitingRoom)
     blocked: dict[object, Blocked] = field(factory=dict)
     """The commands of this node's clients, by their callers."""
@@ -596,25 +606,27 @@ class Blocking:
 
     # This node's clients
 
-    def submit(self, spec: CommandSpec, args: list[bytes], caller: Caller) -> bytes | None:
+    def submit(self, router: Router, spec: CommandSpec, args: list[bytes], caller: Caller) -> bytes | None:
         """Run a blocking command; let it wait if there is nothing to take."""
         assert spec.blocking is not None
-        replica_sets = replica_sets_of(self.router, spec, args)
+        replica_sets = replica_sets_of(router, spec, args)
         if not replica_sets:
-            return self.router.executor.execute(spec, args, caller.resp)
+            return router.executor.execute(spec, args, caller.resp)
         try:
             timeout_s = spec.blocking(args)
         except CommandError:
             # The handler refuses it, unless something else is wrong first. It reads no key before.
-            return self.router.submit_to(next(iter(replica_sets)), spec, args, caller)
-        if len(replica_sets) > 1 and spec.name in MOVES and not self.router.may_lock:
+            return router.submit_to(next(iter(replica_sets)), spec, args, caller)
+        if len(replica_sets) > 1 and spec.name in MOVES and not router.may_lock:
             return CROSS_SLOT
         if timeout_s < 0 and len(replica_sets) == 1:
-            return self.router.submit_to(next(iter(replica_sets)), spec, args, caller)
+            return router.submit_to(next(iter(replica_sets)), spec, args, caller)
         if timeout_s < 0 and not spec.write:
-            return self.router.submit_joint(spec, args, caller, b"")
+            return router.submit_joint(spec, args, caller, b"")
         levels = (caller.read_level, caller.write_level)
-        blocked = Blocked(spec, args, *levels, caller.resp, NO_LANES, NOBODY, owner=caller, blocking=self)
+        blocked = Blocked(
+            spec, args, *levels, caller.resp, NO_LANES, NOBODY, owner=caller, blocking=self, router=router
+        )
         blocked.waits, timeout_s = timeout_s >= 0, max(timeout_s, 0)
         if spec.write and (timeout_s or not blocked.waits) and caller.lanes is not None:
             blocked.until_ms = caller.lanes.until_ms + timeout_s * 1000
@@ -704,6 +716,17 @@ class Blocking:
         """Move the commands to the queues of the current primaries."""
         for blocked in list(self.blocked.values()):
             blocked.reroute()
+
+    def rehome(self, router_of: Callable[[Blocked], Router | None]) -> None:
+        """Move the commands to the homes that their keys have now."""
+        for blocked in list(self.blocked.values()):
+            blocked.next_router = router_of(blocked)
+            blocked.reroute()
+
+    @property
+    def is_rehoming(self) -> bool:
+        """Whether a command whose home moves is still being tried in the former one."""
+        return any([one.next_router is None and self.is_taking(owner) for owner, one in self.blocked.items()])
 
     def _hold_links(self) -> None:
         for blocked in self.blocked.values():

@@ -18,6 +18,7 @@ transaction coordinator now. A node returns such a request undone if a peer has 
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from functools import partial
 from itertools import pairwise
 from math import inf
@@ -61,7 +62,6 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.roster import Roster
     from trio_dynomite.coordinator.forwarding.parking import Parking
     from trio_dynomite.coordinator.limits.load import Load
-    from trio_dynomite.coordinator.locks.txn_coordinator import TxnCoordinator
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.requests.router import Router
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
@@ -132,13 +132,13 @@ class Joint(Request):
         else:
             self.since_s, self.lanes = spanning.router.turn.mono_s, NO_LANES
             names += b" %d %.0f" % (spanning.roster.node.id, self.until_ms)
-            reply = spanning.txn_coordinator.submit(SPAN, [SPAN.name.encode(), names, *self.args], self)
+            reply = spanning.submit_span(SPAN, [SPAN.name.encode(), names, *self.args], self)
         if reply is not None:
             self.done(reply)
 
     def follows(self, other: Joint) -> bool:
         """Whether it goes where the attempt of `other` is."""
-        is_alike = bool(self.script) == bool(other.script) and (
+        is_alike = (self.spanning, bool(self.script)) == (other.spanning, bool(other.script)) and (
             not self.script or self.replica_set is other.replica_set
         )
         return is_alike and bool(other.attempt)
@@ -166,7 +166,7 @@ class Joint(Request):
     def done(self, reply: bytes) -> None:
         """Pass on the reply, unless it says that the request must be repeated."""
         spanning, self.attempt = self.spanning, b""
-        now_s, deadlines = spanning.router.turn.mono_s, spanning.txn_coordinator.post.deadlines
+        now_s, deadlines = spanning.router.turn.mono_s, spanning.router.deadlines
         if self.is_sent_back:
             reply = {STRAYED: _CANNOT_LIST, BLOCKED_BY_LOCK: TOO_EARLY}.get(reply, reply)
         elif reply.startswith(LISTS) and not self.script:
@@ -215,12 +215,12 @@ class Joint(Request):
 
         It outlasts one script of a participant. After one of the transaction coordinator, which may be its
         own trial, only one attempt follows."""
-        post, turn = self.spanning.txn_coordinator.post, self.spanning.router.turn
+        router, roster, turn = self.spanning.router, self.spanning.roster, self.spanning.router.turn
         may_repeat = turn.mono_s < self.repeats_until_s
-        if not (may_repeat and post.deadlines.may_repeat(self.since_s, self.until_ms, turn)):
+        if not (may_repeat and router.deadlines.may_repeat(self.since_s, self.until_ms, turn)):
             return False
-        txn_coordinator = post.table.of_key(post.commit_log).primary or post.roster.busy
-        script_s = 0.0 if txn_coordinator.busy_s > self.since_s else post.roster.keyspace.scripts.time_max_s
+        txn_coordinator = router.table.of_key(self.spanning.commit_log).primary or roster.busy
+        script_s = 0.0 if txn_coordinator.busy_s > self.since_s else roster.keyspace.scripts.time_max_s
         self.repeats_until_s = min(self.repeats_until_s, turn.mono_s + script_s)
         return True
 
@@ -232,7 +232,10 @@ class Spanning:
     router: Router
     roster: Roster
     load: Load
-    txn_coordinator: TxnCoordinator
+    commit_log: bytes
+    """That of the router's datacenter."""
+    queue_here: Callable[[CommandSpec, list[bytes], Caller], bytes | None]
+    """As `TxnCoordinator.submit`."""
     parking: Parking
     _scripts: dict[int, float] = field(factory=dict)
     """For each script that has strayed, until when it goes to the transaction coordinator."""
@@ -265,7 +268,7 @@ class Spanning:
     def submit(self, spec: CommandSpec, args: list[bytes], caller: Caller, script: bytes) -> bytes | None:
         """As `Router.submit_joint`."""
         if spec is SPAN:
-            return self.txn_coordinator.submit(spec, args, caller)
+            return self.submit_span(spec, args, caller)
         if spec is TRY or spec is TRY_READING:
             return atomic.submit(self.router, spec, args, caller)
         client = None if isinstance(caller, Request) else caller.lanes
@@ -274,6 +277,12 @@ class Spanning:
             primary_reads.submit(self.router, spec, args, caller, run)
             return None
         return self._submit(spec, args, caller, script, client)
+
+    def submit_span(self, spec: CommandSpec, args: list[bytes], caller: Caller) -> bytes | None:
+        """Give a request in its wrapper `SPAN` to the transaction coordinator."""
+        if (replica_set := self.router.table.of_key(self.commit_log)).is_primary:
+            return self.queue_here(spec, args, caller)
+        return self.router.elsewhere(replica_set, spec, args, caller)
 
     def may_span(self, request: Request) -> bool:
         """As in `Router`."""

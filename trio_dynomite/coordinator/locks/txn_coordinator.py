@@ -465,6 +465,9 @@ class TxnCoordinator:
         if job.after and job.after not in self.router.keyspace.passed:
             job.done(BEHIND)
             return True
+        if (elsewhere := self.post.executor.why_elsewhere) and (refusal := elsewhere(job.keys)) is not None:
+            job.done(refusal)
+            return True
         lacking = job.acquire(ledger)
         if lacking or ledger.commit_log.replica_set.write_shortfall[job.write_level] is not None:
             refusal = ledger.refusal(lacking) or self._why_not(lacking, job.write_level)

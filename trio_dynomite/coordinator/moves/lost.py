@@ -84,7 +84,7 @@ class LostNodes:
             self._propose(name, partial(self._without, name), done)
         else:
             self._propose(
-                name, lambda cluster_map: changes.lose(_kept_from_planner(cluster_map), name, answers), done
+                name, lambda cluster_map: changes.lose(kept_from_planner(cluster_map), name, answers), done
             )
 
     def _may_decide(self, other_voters: Collection[str], answers: Mapping[str, Progress]) -> bool:
@@ -103,7 +103,7 @@ class LostNodes:
         )
 
     def _without(self, name: str, cluster_map: ClusterMap) -> ClusterMap:
-        cluster_map = changes.with_owners(changes.forget(_kept_from_planner(cluster_map), [name]))
+        cluster_map = changes.with_owners(changes.forget(kept_from_planner(cluster_map), [name]))
         return replace(cluster_map, forgotten=((name, self.members.table.known[name].incarnation),))
 
     def _propose(self, name: str, edit: Callable[[ClusterMap], ClusterMap], done: Done) -> None:
@@ -128,6 +128,6 @@ class LostNodes:
                 done(None)
 
 
-def _kept_from_planner(cluster_map: ClusterMap) -> ClusterMap:
+def kept_from_planner(cluster_map: ClusterMap) -> ClusterMap:
     """Let a ring that the files have given go on following them."""
     return cluster_map if cluster_map.epoch else replace(cluster_map, follows_files=True)

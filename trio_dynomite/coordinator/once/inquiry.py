@@ -72,7 +72,8 @@ class Inquiry:
 
     def _step(self) -> None:
         """After a change of the ring, the keys may have several replica sets."""
-        present = self.node.router.table.of_spans(self.replica_set.spans)
+        table = self.node.router.table
+        present = table.abroad.get(self.replica_set.local, table).of_spans(self.replica_set.spans)
         if unrevoked := [one for one in present if one not in self._revoked]:
             for replica_set in unrevoked:
                 self._revoke(replica_set)

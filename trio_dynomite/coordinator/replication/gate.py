@@ -33,6 +33,10 @@ class WriteGate:
     has_changed: bool = field(default=False, init=False)
     """Whether there are quorum writes that were not stored yet."""
 
+    is_withheld: Callable[[bytes], bool] | None = field(default=None, init=False)
+    """Says which keys must not leave, while this node gives way (`homes/giving_way.py`)."""
+    _when_given_way: list[Act] = field(factory=list, init=False)
+
     # Batches
 
     def mark_quorum(self, batch: Batch, first: int) -> None:
@@ -60,6 +64,13 @@ class WriteGate:
         return ()
 
     # Records
+
+    def withhold(self, is_withheld: Callable[[bytes], bool] | None) -> None:
+        """Begin to withhold keys, or end that with None."""
+        self.is_withheld = is_withheld
+        if is_withheld is None:
+            while self._when_given_way:
+                self.roster.turn.soon(self._when_given_way.pop(0))
 
     def hold_keys(self, keys: Sequence[bytes], send: Act, again: Act) -> None:
         """Call `send` when the present records of these keys may leave, or `again` to read them anew."""

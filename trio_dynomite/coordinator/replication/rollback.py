@@ -14,9 +14,13 @@ from trio_dynomite.cluster.replication.delta_rollback import (
     delta_rollback_of,
 )
 from trio_dynomite.coordinator.replication.tail import UncommittedTail
+from trio_dynomite.data.effect import Flat, selected, unpack_record
+from trio_dynomite.data.record import STAMP, VALUE, tombstone
+from trio_dynomite.data.stamp import is_horizon
 from trio_dynomite.protocol.messages import Lack, Records
 
 if TYPE_CHECKING:
+    from trio_dynomite.cluster.roster import Roster
     from trio_dynomite.storage.keyspace import StoreKeyspace
 
 
@@ -63,3 +67,29 @@ class Rollback:
         if self._is_last:
             self.delta_rollbacks = {key: one for key, one in delta_rollbacks.items() if one.fits}
         return self._is_last and len(self.delta_rollbacks) == len(delta_rollbacks)
+
+
+def replace_records(roster: Roster, keys: Iterable[bytes], copies: list[Flat]) -> None:
+    """Replace the records of these keys by the merge of other replicas' records."""
+    store, keyspace = roster.store, roster.keyspace
+    slots = {key: store.slot_of(key) for key in keys}
+    for key, slot in slots.items():
+        if key in store.records[slot]:
+            store.forget(slot, key)
+    if store.written is not None:
+        store.written += slots
+    for effects in copies:
+        known = selected(effects, lambda one: one[2] in slots and _is_known(one))
+        # With a lower horizon, old records would count as deleted, since they are unknown here now.
+        roster.replica.merge_records(known, {slot: store.horizons[slot] for slot in slots.values()})
+    # A rolled-back count may exist elsewhere. Its sequence must not be given to another total.
+    keyspace.origin = keyspace.clock.next()
+    store.count_as(keyspace.origin)
+
+
+def _is_known(effect: Flat) -> bool:
+    """Whether a fetched record is more than that of an unknown key."""
+    if effect[4][VALUE] is not None:  # without decoding a body
+        return True
+    record = unpack_record(effect[4])
+    return record != tombstone(record[STAMP]) or not is_horizon(record[STAMP])

@@ -49,12 +49,10 @@ from trio_dynomite.cluster.liveness.peer import Liveness
 from trio_dynomite.cluster.recovery.syncs import Syncs
 from trio_dynomite.cluster.replication.conflicts import Conflicts
 from trio_dynomite.coordinator.replication.reply_log import ReplyLog
-from trio_dynomite.coordinator.replication.rollback import Rollback
+from trio_dynomite.coordinator.replication.rollback import Rollback, replace_records
 from trio_dynomite.coordinator.replication.tail import RACKS, UncommittedTail
 from trio_dynomite.coordinator.routing.joint_quorum import lacking_for_quorum
-from trio_dynomite.data.effect import FLUSH, Flat, selected, unpack_record
-from trio_dynomite.data.record import STAMP, VALUE, tombstone
-from trio_dynomite.data.stamp import is_horizon
+from trio_dynomite.data.effect import FLUSH, Flat, selected
 from trio_dynomite.protocol.calls import AskVerdict, Confirm, KeepWrites, NodeCall, Verdict
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.protocol.messages import Lack
@@ -454,21 +452,8 @@ class UncommittedTails:
         """Replace the records of these keys by the merge of other replicas' records."""
         self.terms.has_rolled_back(tail)
         self.replies.note_rollback(tail.author or self.roster.node.id)
-        store, keyspace = self.roster.store, self.roster.keyspace
-        slots = {key: store.slot_of(key) for key in keys}
-        for key, slot in slots.items():
-            if key in store.records[slot]:
-                store.forget(slot, key)
-        if store.written is not None:
-            store.written += slots
-        for effects in copies:
-            known = selected(effects, lambda one: one[2] in slots and _is_known(one))
-            # With a lower horizon, old records would count as deleted, since they are unknown here now.
-            self.roster.replica.merge_records(known, {slot: store.horizons[slot] for slot in slots.values()})
+        replace_records(self.roster, keys, copies)
         self.syncs.start_over()  # these copies may lack later writes, which other replicas had sent
-        # A rolled-back count may exist elsewhere. Its sequence must not be given to another total.
-        keyspace.origin = keyspace.clock.next()
-        store.count_as(keyspace.origin)
 
     def fence(self, replica_sets: list[ReplicaSet]) -> None:
         """Accept no frame on these replica sets from a primary that has not read this node again."""
@@ -489,11 +474,3 @@ def _have_committed(tail: UncommittedTail, sources: list[Peer]) -> bool:
     """Whether every majority includes one of these replicas, so that they have all committed writes."""
     read = {peer.name for peer in sources}
     return all([2 * len(group - read) <= len(group) for group in tail.groups])
-
-
-def _is_known(effect: Flat) -> bool:
-    """Whether a fetched record is more than that of an unknown key."""
-    if effect[4][VALUE] is not None:  # without decoding a body
-        return True
-    record = unpack_record(effect[4])
-    return record != tombstone(record[STAMP]) or not is_horizon(record[STAMP])

@@ -69,10 +69,10 @@ class Pending:
     """As in `UncommittedTail`."""
     spread: Callable[[Pending], None]
     """Sends it to the replicas that are not in `sent`."""
-    guard: bytes = b""
-    """With four racks or more, the frame that precedes it."""
+    before: list[bytes] = field(factory=list)
+    """The frames that precede it: its guard with four racks or more, and its reply records."""
     replies: dict[int, bytes] | None = None
-    """The parts of its `ReplyRecords`, which follow that."""
+    """The parts of those records."""
     sent: dict[Peer, tuple[Link, int]] = field(factory=dict)
     """The replicas that it was sent to, with the link and token."""
     spared: tuple[bytes, ...] = ()
@@ -145,10 +145,11 @@ class UncommittedWrites(WriteGate):
         pending = Pending(self, replica_set, batch, batch.effects, body, self._since(replica_set), spread)
         if len(replica_set.local_names) > RACKS:
             began = self.tails.terms.writing(replica_set, newest_clock(batch.effects))
-            pending.guard = Guard(began, batch.quorum_writes).encoded()
+            pending.before.append(Guard(began, batch.quorum_writes).encoded())
         if batch.reply_records and batch.quorum_writes:
             pending.replies, batch.reply_records = _replies_of(batch), {}
             self.tails.replies.add(self.roster.node.id, ReplyRecords(dict(pending.replies)))
+            pending.before.append(encode(ReplyRecords.kind, pending.replies))
         self._pending.setdefault(replica_set, deque()).append(pending)
         # With one replica, this node is a majority only for what it has stored.
         if not (replica_set.is_in_doubt or self.roster.store.health.has_unstored):
@@ -182,10 +183,8 @@ class UncommittedWrites(WriteGate):
                 pending.sent[peer] = way
                 token = peer.view_number | QUORUM_FRAME | (JOINT if pending.batch.is_joint else 0)
                 peer.link.wait_for_storage()
-                if pending.guard:
-                    peer.link.outbox.write(pending.guard)
-                if pending.replies:
-                    peer.link.outbox.write(encode(ReplyRecords.kind, pending.replies))
+                for frame in pending.before:
+                    peer.link.outbox.write(frame)
                 peer.link.send_effects(pending.body, batch, self.roster.node.id, pending.effects, token=token)
 
     def committed(self, last: Pending) -> None:
@@ -289,7 +288,9 @@ class UncommittedWrites(WriteGate):
     def hold_keys(self, keys: Sequence[bytes], send: Act, again: Act) -> None:
         """Call `send` when the present records of these keys may leave, or `again` if they must be read
         anew."""
-        if any([not tail.keys.keys().isdisjoint(keys) for tail in self.tails.open]):
+        if self.is_withheld is not None and any(map(self.is_withheld, keys)):
+            self._when_given_way.append(again)
+        elif any([not tail.keys.keys().isdisjoint(keys) for tail in self.tails.open]):
             self.tails.when_ended(again)
         else:
             self._hold(self.table.of_keys(keys), self.unconfirmed.of_keys(keys), send, again)
@@ -305,6 +306,9 @@ class UncommittedWrites(WriteGate):
         That may take long, so other datacenters and a minority go without the keys in doubt, and the page
         names their slots. So does a node that holds only another part of a divided slot, or none of these
         keys."""
+        if self.is_withheld is not None:
+            self._when_given_way.append(again)
+            return
         replica_sets, beside = self._shared(peer), self._beside(peer)
         if tails := self.tails.on(replica_sets):
             is_near = not self.roster.is_far(peer)
@@ -320,7 +324,7 @@ class UncommittedWrites(WriteGate):
     def hold_answer(self, peer: Peer, answer: Callable[[Any], None], value: Any) -> None:
         """Answer a call with any records of the slots of `peer`, or with None if they are in doubt."""
         replica_sets, beside = self._shared(peer), self._beside(peer)
-        if any([replica_set.is_in_doubt for replica_set in replica_sets]) or self._in_doubt(beside):
+        if self.is_withheld or any([one.is_in_doubt for one in replica_sets]) or self._in_doubt(beside):
             answer(None)
         else:
             replica_sets = list(dict.fromkeys([*replica_sets, *beside.values()]))
@@ -432,7 +436,8 @@ class UncommittedWrites(WriteGate):
     def tick(self) -> None:
         """Do the periodic work. Keys that are committed by now are removed from storage."""
         self.tails.terms.tick()
-        self.tails.tick()
+        if self.is_withheld is None:  # a tail offers its records to other replicas
+            self.tails.tick()
         self.tails.replies.drop_before(
             self.roster.turn.mono_s - _REPLIES_KEPT * self.roster.settings.request_s
         )

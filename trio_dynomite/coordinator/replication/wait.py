@@ -8,10 +8,12 @@ client that has left.
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
+from trio_dynomite.cluster.links.broadcast import gather
 from trio_dynomite.cluster.replication.batch import Batch
 from trio_dynomite.protocol.calls import WaitForReplicas
 from trio_dynomite.protocol.replies import integer
@@ -76,6 +78,8 @@ class Waiting:
     has_majority: bool
     """Whether the client writes at a quorum level."""
     answer: Callable[[bytes], None]
+    homes: frozenset[str] = frozenset()
+    """The other datacenters in which the client has written."""
     number: int = 0
     """The best result of its rounds."""
 
@@ -98,7 +102,7 @@ class Acknowledgements:
         self.broadcasts.listen_late(WaitForReplicas, self._asked)
 
     def wait(self, client: object, waiting: Waiting) -> None:
-        """Wait until enough replicas have all writes of this datacenter."""
+        """Wait until enough replicas have all writes of this datacenter, and of the client's homes."""
         self.waiting[client] = waiting
         self._begin_round(client, waiting, _FIRST_ROUND_S)
 
@@ -115,7 +119,7 @@ class Acknowledgements:
 
     def peer_gone(self, peer: Peer) -> None:
         """Note that a link has ended."""
-        if any([replica_set.primary is peer for replica_set in self.table.replica_sets]):
+        if any([replica_set.primary is peer for replica_set in self.table.all_replica_sets]):
             self.on_primary_failed()
 
     def _begin_round(self, client: object, waiting: Waiting, round_s: float) -> None:
@@ -127,22 +131,21 @@ class Acknowledgements:
                 else:
                     self._begin_round(client, waiting, 2 * round_s)
 
-        self._count(waiting.need, min(round_s, waiting.until_s - self.turn.mono_s), counted)
+        self._count(waiting, min(round_s, waiting.until_s - self.turn.mono_s), counted)
 
-    def _count(self, need: int, timeout_s: float, answer: Callable[[int], None]) -> None:
-        counts: list[int] = []
+    def _count(self, waiting: Waiting, timeout_s: float, answer: Callable[[int], None]) -> None:
+        def ask(datacenter: str, counted: Callable[[int], None]) -> None:
+            def heard(numbers: list[int]) -> None:
+                if numbers or datacenter == self.node.datacenter:
+                    counted(min(numbers, default=_ANY))
+                else:  # the next round must not begin at once
+                    self.parking.call(partial(counted, 0))
 
-        def counted(number: int) -> None:
-            counts.append(number)
-            if len(counts) > 1:
-                answer(min(counts))
-
-        def heard(answers: list[Any]) -> None:
             # A node of another datacenter returns no number.
-            counted(min([number for number in answers if type(number) is int], default=_ANY))
+            self.broadcasts.send_all(WaitForReplicas(datacenter, waiting.need, timeout_s), heard)
 
-        self.broadcasts.send_all(WaitForReplicas(self.node.datacenter, need, timeout_s), heard)
-        self._wait_here(need, timeout_s, counted)
+        asks = [partial(ask, datacenter) for datacenter in (self.node.datacenter, *sorted(waiting.homes))]
+        gather([*asks, partial(self._wait_here, waiting.need, timeout_s)], lambda counts: answer(min(counts)))
 
     def _asked(self, acceptor: Acceptor, call: WaitForReplicas, answer: Callable[[Any], None]) -> None:
         if call.datacenter == self.node.datacenter:

@@ -46,6 +46,9 @@ class Router(Protocol):
         """Route a request that runs in one step, on any number of keys. `script` is not empty if it may use
         keys that it does not name, and then identifies what does so."""
 
+    def is_for_txn_coordinator(self, spec: CommandSpec, args: list[bytes], caller: Caller) -> bool:
+        """Whether the keys of a request call for the transaction coordinator."""
+
     def may_span(self, request: Request) -> bool:
         """Whether a request routed by another ring may need the transaction coordinator in this one."""
 

@@ -51,7 +51,7 @@ class ReplicaSet:
     racks: Mapping[str, int]
     """The number of replicas in each datacenter."""
     local: str
-    """This node's datacenter."""
+    """This node's datacenter; in a table for a home elsewhere, that one."""
     succession: Succession
     me: str
     """This node's name."""
@@ -313,9 +313,10 @@ class ReplicaSet:
         is_left_out = (
             own.handicap == Condition.NO_ACKS and self.primary is not None and self.primary.acknowledges
         )
-        here = {self.local: int(self.is_replica and not is_left_out)}
+        guest = {dc: int(self.me in self.placement.in_datacenter(dc)) for dc in self.remote}
+        here = guest | {self.local: int(self.is_replica and not is_left_out)}
         self.writers = {dc: len(_writers(open_)) + here.get(dc, 0) for dc, open_ in others.items()}
-        here = {self.local: int(self.serves)}
+        here = guest | {self.local: int(self.serves)}
         readable = {dc: sum(map(self.may_know, open_)) + here.get(dc, 0) for dc, open_ in others.items()}
         obstacle = (own.data.no_quorum if self.is_replica else None) or (None if self.has_left else _NOT_LEFT)
         self.write_shortfall = shortfalls(self.racks, self.local, self.writers, obstacle)

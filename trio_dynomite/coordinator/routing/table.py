@@ -6,7 +6,7 @@ from binascii import crc_hqx
 from bisect import bisect_left
 from collections.abc import Callable, Iterable, Iterator, Mapping
 
-from attrs import define, field
+from attrs import define, evolve, field
 
 from trio_dynomite.cluster.liveness.peer import Liveness, Peer
 from trio_dynomite.coordinator.routing.joint_quorum import JointQuorum, unsynced
@@ -34,11 +34,23 @@ class RoutingTable:
     locate: Callable[[bytes], ReplicaSet]
     """Like `of_key`; also stores the key's slot in the keyspace. Every request starts with it."""
     of_position: Callable[[int], ReplicaSet]
+    abroad: dict[str, RoutingTable] = field(factory=dict)
+    """The tables for the other datacenters to which this node has sent requests (`coordinator/homes/`)."""
+
+    @property
+    def all_replica_sets(self) -> list[ReplicaSet]:
+        """Its own, and those of the tables `abroad`."""
+        return [one for table in (self, *self.abroad.values()) for one in table.replica_sets]
 
     @property
     def is_changing(self) -> bool:
         """Whether any part of the ring is still changing."""
         return any([replica_set.joint_quorums or replica_set.unsynced for replica_set in self.replica_sets])
+
+    @property
+    def is_changing_anywhere(self) -> bool:
+        """The same, also in the tables `abroad`."""
+        return self.is_changing or any([table.is_changing for table in self.abroad.values()])
 
     @property
     def awaited_previous_owners(self) -> set[Peer]:
@@ -52,7 +64,10 @@ class RoutingTable:
         return sorted([peer.name for peer in self.awaited_previous_owners if not peer.is_up])
 
     def become(self, other: RoutingTable) -> None:
-        """Take over the replica sets of another table."""
+        """Take over the replica sets of another table, and retire those that it lacks."""
+        kept = set(other.replica_sets)
+        for replica_set in [one for one in self.replica_sets if one not in kept]:
+            replica_set.retire()
         self.ring, self.replica_sets = other.ring, other.replica_sets
         self.of_key, self.locate, self.of_position = other.of_key, other.locate, other.of_position
 
@@ -172,9 +187,13 @@ def make_replica_sets(
     peers: Mapping[str, Peer],
     keyspace: StoreKeyspace,
     before: RoutingTable | None = None,
+    datacenter: str = "",
 ) -> RoutingTable:
-    """The replica sets of `ring` as `node` sees them; where nothing changes, those of `before`."""
+    """The replica sets of `ring` as `node` sees them; where nothing changes, those of `before`.
+
+    For another `datacenter`, they are those of a node there that has no copies."""
     made: dict[Placement, ReplicaSet] = {}
+    node = evolve(node, datacenter=datacenter) if datacenter else node
     past = None if before is None else PreviousRing(ring, before, peers, node.name, node.datacenter)
     spans: dict[Placement, list[tuple[int, int]]] = {}
     for range_ in ring.ranges:
@@ -246,7 +265,9 @@ def _make_replica_set(
     replica_set.others_needed = quorum(len(replica_set.order)) - 1
     replica_set.copies = [peer for peer in replica_set.order if peer is not None]
     replica_set.remote = {
-        dc: [peers[name] for name in names] for dc, names in replicas.items() if dc != node.datacenter
+        dc: [peers[name] for name in names if name != node.name]
+        for dc, names in replicas.items()
+        if dc != node.datacenter
     }
     replica_set.is_replica = None in replica_set.order
     replica_set.is_alone = not any(True for _ in replica_set.everywhere())

@@ -42,11 +42,14 @@ def wait(session: Session, args: list[bytes]) -> bytes | None:
             # In a transaction, writes may follow.
             is_enough = waiting.number >= need > 0 and timeout_s > 0
             unconfirmed.answered(session.commands_begun, is_enough=is_enough, has_majority=has_majority)
+            session.homes_written = frozenset() if is_enough else session.homes_written
             done(reply)
 
         unconfirmed, has_majority = session.unconfirmed, session.write_level != Level.DC_ONE
         unconfirmed.asked(session.commands)
-        waiting = Waiting(need, coordinator.turn.after(timeout_s), unconfirmed, has_majority, answer)
+        waiting = Waiting(
+            need, coordinator.turn.after(timeout_s), unconfirmed, has_majority, answer, session.homes_written
+        )
         coordinator.acknowledgements.wait(session, waiting)
 
     reply = reply_of(session, ask, stalls=True)

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.coordinator.multi_key import atomic
+from trio_dynomite.coordinator.requests.internal_commands import VERSIONS
 from trio_dynomite.coordinator.requests.primary_reads import UNCONFIRMED
 from trio_dynomite.coordinator.requests.versions import versions_in
 from trio_dynomite.data.databases import name_of
@@ -73,10 +74,10 @@ def watch(session: Session, args: list[bytes]) -> bytes | None:
         note_versions(session, keys, versions_in(reply))
         return OK
 
-    coordinator = session.server.coordinator
+    router = session.server.homes.router(session, [VERSIONS], keys)
     reply = intercept(
         session,
-        lambda: atomic.versions(coordinator.router, keys, session),
+        lambda: atomic.versions(router, keys, session),
         lambda reply: place.done(noted(reply)),
     )
     if reply is not None:

@@ -14,11 +14,12 @@ from attrs import define
 from trio_dynomite.commands.memcached.specs import NAMES
 from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.data.databases import name_of
-from trio_dynomite.errors import ProtocolError, TooMuchInputError
+from trio_dynomite.errors import CommandError, ProtocolError, TooMuchInputError
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.foreign import ForeignProtocolError
 from trio_dynomite.protocol.memcached import RequestReader
 from trio_dynomite.protocol.memcached_lines import Request
+from trio_dynomite.protocol.replies import error
 from trio_dynomite.server.memcached import permission, requests
 from trio_dynomite.server.memcached.words import shown, spoken
 from trio_dynomite.server.modes import LOOKING, MONITORED, TIMED
@@ -44,7 +45,7 @@ class MemcachedSession(Paced):
     @property
     def is_plain(self) -> bool:
         """Whether the native core may run its next request. It checks the user for each."""
-        return not self._is_busy and self.reader.is_ready
+        return not (self._is_busy or self.server.homes.takes_all_writes(self)) and self.reader.is_ready
 
     def take_start(self, most: int) -> bytes:
         """As in `Paced`."""
@@ -57,6 +58,7 @@ class MemcachedSession(Paced):
     def describe(self, client: Client) -> None:
         """Tell the native core the options of its requests."""
         client.read_level, client.write_level, client.resp = self.read_level, self.write_level, self.resp
+        client.has_written_abroad = bool(self.written_abroad)
         client.item_max, client.spoken = b"%d" % self.service.item_max, spoken
 
     def requests_in(self, data: bytes) -> list[list[bytes]]:
@@ -150,10 +152,12 @@ class MemcachedSession(Paced):
 
     def submit(self, spec: CommandSpec, args: list[bytes]) -> bytes | None:
         """Have the coordinator run a command. Return its reply, or None if it comes later."""
-        coordinator, name = self.server.coordinator, name_of(0, args[0])
-        return coordinator.router.submit_to(
-            coordinator.table.locate(name), spec, [NAMES[spec.name], name, *args[1:]], self
-        )
+        name = name_of(0, args[0])
+        try:
+            router = self.server.homes.router(self, [spec], [name])
+        except CommandError as refusal:
+            return error(str(refusal))
+        return router.submit_to(router.table.locate(name), spec, [NAMES[spec.name], name, *args[1:]], self)
 
     def wait_for(self, batch: Batch, need: int, reply: bytes) -> None:
         """`reply` may be sent when `batch` has `need` acknowledgements. It may be joined with others."""
@@ -178,6 +182,11 @@ class MemcachedSession(Paced):
         if pause.is_on and (pause.is_for_all or requests.writes(request)):
             pause.held[self] = None
             return lambda: pause.is_on
+        homes = self.server.homes
+        if homes.routing.is_moving and (
+            move := homes.hold(self, [name_of(0, key) for key in requests.keys_of(request)])
+        ):
+            return move
         if self.pending_reads and requests.writes(request):
             return lambda: self.pending_reads
         if request.verb == b"flush_all" and self._queue and self.is_fetched_for:

@@ -17,7 +17,7 @@ from attrs import define, field
 from trio_dynomite.testing.machine import Storage
 from trio_dynomite.testing.network import Firewall
 from trio_dynomite.testing.sim_client import Command, SimClient
-from trio_dynomite.testing.sim_cluster import QUORUM, SimCluster
+from trio_dynomite.testing.sim_cluster import QUORUM, SimCluster, datacenter_of
 
 FIREWALLS: Mapping[str, Firewall] = MappingProxyType({"firewall-drops": "drop", "firewall-rejects": "reject"})
 FAULTS = ("kill", "power", "pause", "isolate", "cut", "cut-one-way", "reset", "drain", "join", *FIREWALLS)
@@ -98,6 +98,11 @@ class _Load:
                 self.cluster.after(self.rng.uniform(0, min(seconds, 0.1)), work)
             self.cluster.wait(min(seconds, 0.1))
 
+    def hurry(self, seconds: float) -> None:
+        self._hurries_until_s = self.cluster.now_s + seconds
+        while self._resting:
+            self._resting.pop()()
+
     def finish(self) -> None:
         self.cluster.wait_until(lambda: len(self._resting) + len(self.wrong) == self._workers)
 
@@ -149,7 +154,7 @@ def _struck(cluster: SimCluster, rng: random.Random, fault: str, victim: str) ->
     """Return the nodes whose own clients may notice the fault."""
     if fault in FIREWALLS:
         return rng.choice([[victim], [name for name in cluster.nodes if name[0] == victim[0]]])
-    return [] if fault in ("cut", "cut-one-way", "reset", "join") else [victim]
+    return [] if fault in ("cut", "cut-one-way", "reset", "join", "move-home") else [victim]
 
 
 def _enclose(cluster: SimCluster, rng: random.Random, inside: list[str], firewall: Firewall) -> None:
@@ -175,6 +180,8 @@ def _strike(cluster: SimCluster, fault: str, victim: str, other: str) -> None:
         case "drain":
             assert "error" not in cluster.admin(victim, "/api/drain")
             cluster.stop(victim)
+        case "move-home":
+            assert "error" not in cluster.admin(victim, "/api/homes", home="dc2")
         case "join":
             cluster.edit(" ".join([*cluster.nodes, f"{victim[0]}9"]))
             cluster.reload()
@@ -189,6 +196,7 @@ def check_single_fault(
     level: str = QUORUM,
     *,
     is_busy: bool = False,
+    home: str | None = None,
 ) -> float:
     """Fail if the fault or its end shows in a reply. Return the longest stall. The seed draws the rest."""
     rng = random.Random(f"single fault {seed}")
@@ -197,12 +205,15 @@ def check_single_fault(
     nodes = nodes or rng.choice(["a1 b1 c1", *["a1 a2 b1 b2 c1 c2"] * 3, *more_racks])
     storages: list[Storage] = ["memory", "memory", "disk", "redis"]
     storage = storage or rng.choice(storages)
-    settings = {"consistency.read": level, "consistency.write": level}
+    settings = {"consistency.read": level, "consistency.write": level, "homes.default": home}
     seeds = "a1 b1 c1" if seed % 2 and fault != "join" else None
     cluster = SimCluster.started(
         nodes, seeds=seeds, storage=storage, settings=settings, seed=seed, has_core=rng.random() < 0.7
     )
     load, (victim, other) = _Load(cluster, rng), rng.sample(cluster.nodes, 2)
+    if home is not None:
+        near = [name for name in cluster.nodes if datacenter_of(name) == home]
+        cluster.delay(" ".join(near), " ".join([name for name in cluster.nodes if name not in near]), 0.01)
     struck = _struck(cluster, rng, fault, victim)
     healthy = [name for name in cluster.nodes if name not in struck]
     for kind in [*_WORK] * 2:
@@ -213,6 +224,8 @@ def check_single_fault(
         _stutter(cluster, random.Random(seed))
     load.run(0.5)
     load.run(0.04, hurries=True)
+    if fault == "move-home":  # it takes a while
+        load.hurry(0.5)
     cluster.log.append(f"{cluster.now_s:9.4f} FAULT {fault} {victim} {other}")
     if fault in FIREWALLS:
         _enclose(cluster, rng, struck, FIREWALLS[fault])

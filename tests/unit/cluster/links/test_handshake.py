@@ -78,7 +78,7 @@ def test_valid_hello_gets_a_welcome() -> None:
 
 def test_fields_that_a_newer_node_adds_are_ignored() -> None:
     kind, fields = FrameReader().feed(hello())[0]
-    _, frames, closed_for = said_to(encode(kind, *fields, 7, None, "more"))
+    _, frames, closed_for = said_to(encode(kind, *fields, 7, None, 0, "more"))
 
     assert frames[0][0] == Kind.WELCOME
     assert closed_for is None

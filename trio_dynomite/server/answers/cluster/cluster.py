@@ -53,13 +53,21 @@ def _beyond(session: Session) -> Beyond:
     return session.server.majority.beyond if session.must_leave else None
 
 
+def _endpoints(nodes: list[Node], session: Session) -> list[Endpoint]:
+    """Return those in the primary's datacenter. A client may ask any node that it knows for the slots, and
+    would then move to that one's datacenter. Ours tells them apart."""
+    if not libraries.is_ours(session.library):
+        nodes = [node for node in nodes if node.datacenter == nodes[0].datacenter]
+    return endpoints(nodes, session.server.coordinator.roster)
+
+
 def slots(session: Session, args: list[bytes]) -> bytes:
     """CLUSTER SLOTS: for each range of slots, the primary and then the other live replicas."""
     coordinator = session.server.coordinator
     encoded = cache(lambda endpoint: _slots_node(endpoint, session))
     return array(
         [
-            array([integer(first), integer(last), *map(encoded, endpoints(nodes, coordinator.roster))])
+            array([integer(first), integer(last), *map(encoded, _endpoints(nodes, session))])
             for first, last, nodes in slot_map(coordinator.table, coordinator.roster, _beyond(session))
         ]
     )
@@ -99,9 +107,9 @@ def answer_shards(session: Session, args: list[bytes]) -> bytes:
 
 
 def _shard(shard: Shard, followed: dict[str, Endpoint], session: Session) -> bytes:
-    coordinator, resp = session.server.coordinator, session.resp
+    resp = session.resp
     bounds = [integer(bound) for run in shard.slots for bound in run]
-    primary, *replicas = endpoints([shard.primary, *shard.replicas.values()], coordinator.roster)
+    primary, *replicas = _endpoints([shard.primary, *shard.replicas.values()], session)
     replicas = [one for one in replicas if followed.get(one.node.name, primary) == primary]
     nodes = [_shard_node(primary, b"master", session)]
     nodes += [_shard_node(replica, b"replica", session) for replica in replicas]

@@ -1,0 +1,67 @@
+"""Pipelines for another datacenter: which commands travel as one transaction.
+
+To stay in order, a write waits for its connection's earlier reads, a push for earlier writes, and everything
+for a script. Each such wait would take a round trip, and a client that shares one connection would get a few
+dozen replies a second. A transaction keeps the order at the home.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+
+from trio_dynomite.commands.spec import CommandSpec, Routing
+from trio_dynomite.commands.table import find
+from trio_dynomite.data.databases import name_of
+from trio_dynomite.errors import CommandError
+from trio_dynomite.protocol.replies import is_error
+
+Request = tuple[CommandSpec, list[bytes]]
+_COMMANDS_MAX, _BYTES_MAX = 500, 1 << 20
+_PUBLISHING = ("publish", "spublish")
+_ABORTED = b"EXECABORT Transaction discarded because of: "
+
+
+def of_one_home(
+    commands: list[list[bytes]], database: int, far_home: Callable[[bytes], str]
+) -> tuple[str, list[Request]]:
+    """Return a home, and the first commands whose keys have it. `far_home` is "" for a local key."""
+    requests, home, size = list[Request](), "", 0
+    for args in commands[:_COMMANDS_MAX]:
+        spec, size = find(args), size + sum(map(len, args))
+        if spec is None or not spec.takes(len(args)) or size > _BYTES_MAX:
+            break
+        if not (requests and spec.name in _PUBLISHING):
+            homes = {far_home(name_of(database, key)) for key in _keys(spec, args)}
+            home = home or min(homes, default="")
+            if not home or homes != {home}:
+                break
+        requests.append((spec, args))
+    return home, requests
+
+
+def _keys(spec: CommandSpec, args: list[bytes]) -> list[bytes]:
+    """Return none for a command that would behave differently in a transaction."""
+    if spec.routing in (Routing.SESSION, Routing.KEYSPACE) or spec.blocking or spec.name in ("copy", "move"):
+        return []
+    try:
+        return spec.keys(args)
+    except CommandError:
+        return []
+
+
+def would_wait(requests: Sequence[Request], *, are_reads_far: bool) -> bool:
+    """Whether any of these commands would wait for the reply to an earlier one."""
+    has_read, kinds = False, 0
+    for spec, _ in requests if len(requests) > 1 else ():
+        is_far = spec.write or are_reads_far or bool(kinds)
+        if (spec.write and has_read) or (spec.announces and kinds & ~spec.announces):
+            return True
+        if is_far and not (spec.has_one_key or spec.name in _PUBLISHING):
+            return True
+        has_read, kinds = has_read or (is_far and not spec.write), kinds | spec.write_kind
+    return False
+
+
+def replies_of(reply: bytes, requests: int) -> bytes:
+    """Turn the reply to a transaction into those to its commands."""
+    return reply.replace(_ABORTED, b"", 1) * requests if is_error(reply) else reply.partition(b"\r\n")[2]

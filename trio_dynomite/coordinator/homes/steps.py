@@ -1,0 +1,115 @@
+"""A node's part in a change of homes: it takes each step when a voter asks, and answers when it is done."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+from typing import TYPE_CHECKING
+
+from attrs import define, field
+
+from trio_dynomite.coordinator.routing.levels import quorum
+from trio_dynomite.protocol.calls import HomeStep, TakeHomeStep
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.cluster import Cluster
+    from trio_dynomite.cluster.links.broadcast import Reply
+    from trio_dynomite.cluster.liveness.peer import Peer
+    from trio_dynomite.cluster.roster import Roster
+    from trio_dynomite.coordinator.homes.giving_way import GivingWay
+    from trio_dynomite.coordinator.homes.routing import HomeRouting
+    from trio_dynomite.coordinator.replication.gate import WriteGate
+
+_ANSWER_S = 1.0
+"""After this time, a node answers with what it waits for, and is asked again."""
+
+
+@define(eq=False, repr=False)
+class HomeSteps:
+    """The steps of one node."""
+
+    roster: Roster
+    cluster: Cluster
+    routing: HomeRouting
+    giving_way: GivingWay
+    gate: WriteGate
+    is_drained: Callable[[], bool] = lambda: True
+    """Whether the requests that its clients had begun before the move have ended."""
+    asked: list[tuple[TakeHomeStep, Reply, float]] = field(factory=list)
+    _read: dict[tuple[int, Peer], bool] = field(factory=dict)
+    """By the number of the change: the peers that are being read, and whether that has ended."""
+
+    def __attrs_post_init__(self) -> None:
+        self.roster.broadcasts.listen_late(
+            TakeHomeStep, lambda acceptor, call, answer: self.take(call, answer)
+        )
+
+    def take(self, call: TakeHomeStep, answer: Reply) -> None:
+        """Answer "" when the step is done, or else with the obstacle."""
+        self.cluster.members.exchanges.hear([], call.cluster_map)
+        self.asked.append((call, answer, self.roster.turn.mono_s + _ANSWER_S))
+        self.tick()
+
+    def tick(self) -> None:
+        """Give the answers that are due."""
+        asked, self.asked = self.asked, []
+        for call, answer, until_s in asked:
+            if (obstacle := self._obstacle(call)) and self.roster.turn.mono_s < until_s:
+                self.asked.append((call, answer, until_s))
+            else:
+                answer(obstacle)
+
+    def _obstacle(self, call: TakeHomeStep) -> str:
+        if call.step == HomeStep.KNOW:
+            return ""
+        if call.number != self.routing.homing.number:
+            return "has another cluster map"
+        match call.step:
+            case HomeStep.DRAIN:
+                return "" if self.is_drained() else "finishes its clients' requests"
+            case HomeStep.CLOSE:
+                return self._close()
+            case HomeStep.READ:
+                return self._read_former_homes()
+        return "replaces its records by those of the new home" if self.giving_way.is_busy else ""
+
+    def _close(self) -> str:
+        self.routing.is_closed, is_moving = True, self.routing.homing.is_moving
+        if any(map(is_moving, self.roster.store.hidden.locks)):
+            return "has keys that a cross-shard transaction has locked"
+        in_doubt = [key for tail in self.gate.in_doubt for key in tail.keys]
+        return "has writes in doubt" if any(map(is_moving, in_doubt)) else ""
+
+    def _read_former_homes(self) -> str:
+        """Sync with all that are up: a write at `DC_ONE` may be on its primary alone."""
+        homing, here = self.routing.homing, self.routing.here
+        sources = {
+            source for source, target in homing.now.changes(homing.following or homing.now) if target == here
+        }
+        if sources and self.giving_way.is_busy:
+            return "replaces its records after a takeover"
+        self._read = {key: is_done for key, is_done in self._read.items() if key[0] == homing.number}
+        unread: dict[Peer, None] = {}
+        for replica_set in [one for one in self.routing.local.table.replica_sets if one.is_replica]:
+            for datacenter, peers in replica_set.remote.items():
+                if not sources & {"", datacenter}:
+                    continue
+                able = [peer for peer in peers if replica_set.knows(peer)]
+                if len(able) < quorum(len(peers)):
+                    return f"reaches no majority of the replicas in {datacenter}"
+                unread |= dict.fromkeys([peer for peer in able if not self._has_read(peer)])
+        return f"reads {', '.join([peer.name for peer in unread])}" if unread else ""
+
+    def _has_read(self, peer: Peer) -> bool:
+        if (key := (self.routing.homing.number, peer)) not in self._read:
+            self._read[key] = False
+            slots = self.roster.replica.slots_shared_with(peer)
+            self.cluster.syncs.copy_again(peer, slots, partial(self._sync_ended, key))
+        return self._read.get(key, False)
+
+    def _sync_ended(self, key: tuple[int, Peer], is_complete: bool) -> None:
+        if is_complete:
+            self._read[key] = True
+            self.roster.turn.soon(self.tick)
+        else:
+            self._read.pop(key, None)

@@ -1,0 +1,201 @@
+"""Send the requests of a node's clients to the homes of their keys, and hold them while a home moves."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+from itertools import takewhile
+from typing import TYPE_CHECKING
+
+from attrs import define, field
+
+from trio_dynomite.commands.spec import CommandSpec, Routing
+from trio_dynomite.coordinator.homes import pipelines
+from trio_dynomite.coordinator.requests.internal_commands import RUNS_SCRIPTS, TRANSACTION, may_change
+from trio_dynomite.data.databases import name_of
+from trio_dynomite.errors import CommandError
+from trio_dynomite.model import Level
+from trio_dynomite.protocol.replies import error
+
+if TYPE_CHECKING:
+    from trio_dynomite.coordinator.blocking.blocking import Blocked
+    from trio_dynomite.coordinator.coordinator import Coordinator
+    from trio_dynomite.coordinator.homes.routing import HomeRouting
+    from trio_dynomite.coordinator.requests.router import Router
+    from trio_dynomite.server.outbox import Place
+    from trio_dynomite.server.paced import Paced
+
+_HOLD_S = 10.0
+"""How long a move holds requests. It takes about ten round trips, unless it is stuck."""
+_WRITTEN_MAX = 10_000
+_ANY = b"\xff{db}"
+"""In place of the names that a client has written, if they are unknown or too many."""
+_MOVING = "NOREPLICAS the home of a key is moving, and that is stuck (see `status`); nothing was written"
+
+
+@define(eq=False, repr=False)
+class Homeward:
+    """Routes the requests of one node's clients."""
+
+    coordinator: Coordinator
+    routing: HomeRouting
+    clients: dict[int, Paced]
+    after: Callable[[float, Callable[[], None]], None]
+    """Runs something so many seconds later."""
+    _held: dict[Paced, None] = field(factory=dict)
+    _moving_s: float = 0.0
+    """When the move began here."""
+    _begun: list[tuple[Paced, Place]] | None = None
+    """The requests from before the move. None until the native core has finished its own."""
+    _is_drained: bool = True
+
+    def __attrs_post_init__(self) -> None:
+        self.routing.on_change.append(self._follow)
+        self.coordinator.homes.steps.is_drained = self.is_drained
+
+    def concern(self, session: Paced) -> bool:
+        """Whether a request of this client may have to run in another datacenter."""
+        return self.routing.is_divided or self.takes_all_writes(session)
+
+    def takes_all_writes(self, session: Paced) -> bool:
+        """Whether its level gives its keys without a home one that is elsewhere."""
+        is_everywhere = session.write_level is Level.DC_EACH_SAFE_QUORUM
+        return is_everywhere and self.routing.level_home not in ("", self.routing.here)
+
+    def router(self, session: Paced, specs: Sequence[CommandSpec], names: list[bytes]) -> Router:
+        """Return the router for requests that run together. Raises CommandError.
+
+        `specs` are as the client has sent them, or those that run only on primaries."""
+        routing = self.routing
+        if not self.concern(session) or any([spec.routing is Routing.KEYSPACE for spec in specs]):
+            return routing.local
+        has_script = any([spec.name in RUNS_SCRIPTS for spec in specs])
+        writes, written = any([spec.write for spec in specs]), self._written(session, names)
+        needs_primary = writes or session.lanes.is_watching or bool(written)
+        if not (needs_primary or has_script or session.read_level):
+            return routing.local
+        if routing.is_moving and any(map(routing.homing.is_moving, names)) and self._is_drained:
+            raise CommandError(_MOVING)
+        is_everywhere = needs_primary and session.write_level is Level.DC_EACH_SAFE_QUORUM
+        home = routing.home_of(names, session.database, is_everywhere=is_everywhere)
+        if not (home or writes or session.written_abroad.keys().isdisjoint(names)):
+            home = written  # it has written them together with keys that have a home
+        if home not in ("", routing.here) and any(
+            [may_change(one) for one in specs if one is not TRANSACTION]
+        ):
+            self._note_written(session, home, [_ANY] if has_script else names)
+        return routing.router(home)
+
+    def likely_router(self, session: Paced, requests: Iterable[tuple[CommandSpec, list[bytes]]]) -> Router:
+        """Return the router that writes would get, as the client has sent them."""
+        if not self.concern(session):
+            return self.routing.local
+        names = [name_of(session.database, key) for spec, args in requests for key in spec.keys(args)]
+        is_everywhere = session.write_level is Level.DC_EACH_SAFE_QUORUM
+        try:
+            return self.routing.router(
+                self.routing.home_of(names, session.database, is_everywhere=is_everywhere)
+            )
+        except CommandError:
+            return self.routing.local
+
+    def together(
+        self, session: Paced, commands: list[list[bytes]], may_run: Callable[[CommandSpec, list[bytes]], bool]
+    ) -> list[pipelines.Request]:
+        """Return the first commands of a pipeline, if they should travel as one transaction."""
+        is_everywhere = session.write_level is Level.DC_EACH_SAFE_QUORUM
+
+        def far_home(name: bytes) -> str:
+            home = self.routing.home_of([name], 0, is_everywhere=is_everywhere)
+            return "" if home == self.routing.here else home
+
+        home, requests = pipelines.of_one_home(commands, session.database, far_home)
+        are_reads_far = bool(session.read_level or session.written_abroad)
+        if not (pipelines.would_wait(requests, are_reads_far=are_reads_far) and self.routing.reaches(home)):
+            return []
+        return [*takewhile(lambda request: may_run(*request), requests)]
+
+    # A client's own writes
+
+    def _note_written(self, session: Paced, home: str, names: list[bytes]) -> None:
+        """Read these keys at home until a write has ended, and a link that works has brought it back."""
+        coordinator, written = self.coordinator, session.written_abroad
+        until_s = (
+            coordinator.turn.mono_s
+            + coordinator.deadlines.patience_s
+            + coordinator.roster.settings.down_after_s
+        )
+        session.homes_written |= {home}
+        self._forget_written(session)
+        for name in names if len(written) + len(names) < _WRITTEN_MAX else [_ANY]:
+            written.pop(name, None)
+            written[name] = until_s, home
+
+    def _written(self, session: Paced, names: list[bytes]) -> str:
+        """Return the datacenter in which it has just written any of these keys, if that can be reached."""
+        self._forget_written(session)
+        written = session.written_abroad
+        home = next((written[name][1] for name in (*names, _ANY) if name in written), "")
+        return home if home and self.routing.reaches(home) else ""
+
+    def _forget_written(self, session: Paced) -> None:
+        written, now_s = session.written_abroad, self.coordinator.turn.mono_s
+        while written and written[oldest := next(iter(written))][0] <= now_s:
+            del written[oldest]
+
+    # Moves
+
+    def hold(self, session: Paced, names: list[bytes] | None) -> Callable[[], object] | None:
+        """Return what a request must wait for while a home moves. None for `names`: they are unknown."""
+        homing = self.routing.homing
+        if not self._holds or not (names is None or any(map(homing.is_moving, names))):
+            return None
+        self._held[session] = None
+        return lambda: session in self._held
+
+    @property
+    def _holds(self) -> bool:
+        return self.routing.is_moving and self.coordinator.turn.mono_s < self._moving_s + _HOLD_S
+
+    def _follow(self) -> None:
+        coordinator = self.coordinator
+        self._moving_s, self._begun, self._is_drained = coordinator.turn.mono_s, None, False
+        if self.routing.is_moving:
+            self.after(_HOLD_S, self._release)
+        self._release()
+        coordinator.turn.soon(lambda: coordinator.blocking.rehome(self._router_of))
+        for session in self.clients.values():
+            if session.client is not None:
+                session.client.is_free = False  # it may not be plain any more
+
+    def _release(self) -> None:
+        """Let the held requests be looked at again."""
+        held, self._held = self._held, {}
+        self._is_drained |= not self._holds
+        for session in held:
+            self.coordinator.turn.soon(session.go_on)
+
+    def _router_of(self, blocked: Blocked) -> Router | None:
+        """Return the router of a blocked command; None while its home moves."""
+        routing, names = self.routing, blocked.spec.keys(blocked.args)
+        if not (blocked.spec.write or blocked.read_level):
+            return routing.local
+        if any(map(routing.homing.is_moving, names)):
+            return None
+        is_everywhere = blocked.spec.write and blocked.write_level is Level.DC_EACH_SAFE_QUORUM
+        try:
+            return routing.router(routing.home_of(names, 0, is_everywhere=is_everywhere))
+        except CommandError as refusal:
+            blocked.end_with(error(str(refusal)))
+            return None
+
+    def is_drained(self) -> bool:
+        """Whether the requests from before the move have ended. The former home refuses any that is later."""
+        coordinator, clients = self.coordinator, self.clients.values()
+        if self._begun is None and not any([session.is_in_core for session in clients]):
+            self._begun = [(session, place) for session in clients for place in session.places_under_way()]
+        has_ended = self._begun is not None and all(
+            [place.reply is not None or session.is_closing for session, place in self._begun]
+        )
+        is_late = coordinator.turn.mono_s > self._moving_s + coordinator.deadlines.patience_s
+        self._is_drained |= is_late or (has_ended and not coordinator.blocking.is_rehoming)
+        return self._is_drained
