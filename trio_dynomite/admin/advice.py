@@ -9,6 +9,7 @@ from attrs import astuple, evolve, frozen
 
 from trio_dynomite.admin import words
 from trio_dynomite.server.report.troubles import Trouble
+from trio_dynomite.topology.homes import UNCHOSEN
 
 CRITICAL, WARNING, NOTICE = "critical", "warning", "notice"
 _DAYS_TO_ACT = 3
@@ -389,7 +390,40 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             WARNING,
             "Writes were discarded in {count} conflict{s} on {name}",
             "Two primaries have changed a key concurrently, in ways that cannot be merged.",
-            "Write each such key in one datacenter only, and at DC_QUORUM. Its log names a key.",
+            "Its log names a key. Write such keys at DC_QUORUM. This ends five minutes after the last one.",
+        ),
+        "homes_unchosen": Advice(
+            NOTICE,
+            "Keys can lose writes between datacenters",
+            UNCHOSEN,
+            "If all your data merges (docs/datacenters.md), give the home `none`. Otherwise:",
+            ("home", "{datacenter}"),
+        ),
+        "homes_differ": Advice(
+            WARNING,
+            "{name} has other homes of keys than {nodes}",
+            "Their files differ in [homes], so a key can be written in two datacenters, and lose writes.",
+            "Give all nodes the same file, and restart them. Or set the homes with the command `home`.",
+        ),
+        "home_unknown": Advice(
+            CRITICAL,
+            "The home {raw_reason} has no nodes",
+            "Its keys cannot be written.",
+            "Start its nodes. If there is no such datacenter, give its keys another home:",
+            ("home", "{datacenter}", "--from", "{raw_reason}"),
+        ),
+        "home_move_stuck": Advice(
+            WARNING,
+            "{name} reports a stuck move of a home",
+            "Writes of its keys wait, and then fail, since {raw_reason}.",
+            "It goes on when that is solved. To end it now, give the keys their former home with the command"
+            " `home`, and add --force if the datacenters cannot reach each other.",
+        ),
+        "home_taken": Advice(
+            NOTICE,
+            "A home was taken over, and has yet to give way",
+            "Its nodes roll back their unsent writes of these keys when they return.",
+            "Start or reconnect all nodes, or take the lost ones out of the cluster permanently.",
         ),
         "hints_unstored": Advice(
             WARNING,
@@ -464,12 +498,21 @@ _WITHOUT_PLANNER = MappingProxyType(
     }
 )
 """The advice if the files give the ring, so that `rebalance` would be refused."""
+_DISCARDED_FAR = evolve(
+    ADVICE["writes_discarded"],
+    detail="Two datacenters have changed a key with the prefix {raw_reason} in ways that cannot be merged.",
+    advice="Give such keys a home datacenter:",
+    command=("home", "{datacenter}", "--prefix={raw_reason}"),
+)
 
 
-def advice_for(name: str, trouble: Trouble, *, follows_files: bool = False) -> Advice:
-    """Return the texts for a trouble of the node `name`. Its kind must be in `ADVICE`."""
-    facts = _facts(name, trouble)
-    advice = Advice(*[_filled(part, facts) for part in astuple(ADVICE[trouble.kind])])
+def advice_for(name: str, trouble: Trouble, *, datacenter: str = "", follows_files: bool = False) -> Advice:
+    """Return the texts for a trouble of the node `name`. Its kind must be in `ADVICE`.
+
+    `datacenter` is the one to suggest as a home."""
+    facts = _facts(name, trouble) | {"datacenter": datacenter}
+    texts = _DISCARDED_FAR if trouble.kind == "writes_discarded" and trouble.reason else ADVICE[trouble.kind]
+    advice = Advice(*[_filled(part, facts) for part in astuple(texts)])
     if follows_files and trouble.kind in _WITHOUT_PLANNER:
         return evolve(advice, advice=_WITHOUT_PLANNER[trouble.kind], command="")
     is_urgent = trouble.kind == "certificate_expires" and trouble.figure <= _DAYS_TO_ACT

@@ -60,6 +60,8 @@ async def change(site: Site, request: Request) -> Response:
         preview = edit(replace(proposals.updated(_base(site)), follows_files=False))
     except changes.MapError as refusal:
         raise RefusedError(_CONFLICT, str(refusal)) from None
+    if leavers:
+        _refuse_to_empty_homes(site, preview)
     if asked.get("preview"):
         return json_reply(summary(preview))
     staying = site.coordinator.table.ring.nodes.keys() - {one.name for one in base.shares if one.is_leaving}
@@ -69,6 +71,17 @@ async def change(site: Site, request: Request) -> Response:
     return await _propose(
         site, request, partial(Proposal, edit, adopts=asked.get("adopt", False), leavers=leavers)
     )
+
+
+def _refuse_to_empty_homes(site: Site, preview: ClusterMap) -> None:
+    homes = site.coordinator.homes.routing.homing.now.datacenters
+    staying = {share.place[0] for share in preview.shares if not share.is_leaving}
+    if emptied := sorted((homes & {share.place[0] for share in preview.shares}) - staying):
+        raise RefusedError(
+            400,  # `remove --force` goes on after a conflict
+            f"no node would be left in {emptied[0]}, which is the home of keys. Move them first, with --force"
+            f" if it is lost: trio-dynomite home {min(staying)} --from {emptied[0]}",
+        )
 
 
 async def _propose(

@@ -16,6 +16,7 @@ from trio_dynomite.server.report.report import PeerProgress, Report
 from trio_dynomite.server.statistics.history import POINTS, STEP_S
 
 if TYPE_CHECKING:
+    from trio_dynomite.coordinator.coordinator import Coordinator
     from trio_dynomite.model import Node
     from trio_dynomite.server.server import Server
 
@@ -34,6 +35,29 @@ def cluster_of(server: Server) -> dict[str, Any]:
         "ring_size": ring.partitioner.ring_size,
         "ring": f"{ring.digest:016x}",
         "is_agreed": all([peer.has_same_ring for peer in peers if peer.is_open]),
+    }
+
+
+def homes_of(coordinator: Coordinator) -> dict[str, Any]:
+    """The homes that this node uses."""
+    routing = coordinator.homes.routing
+    homing = routing.homing
+    now, following = dict(homing.now.rules()), dict((homing.following or homing.now).rules())
+    rules = [
+        {
+            "prefix": scope.decode(errors="backslashreplace") if isinstance(scope, bytes) else None,
+            "database": scope if isinstance(scope, int) else None,
+            "home": now.get(scope),
+            "target": following.get(scope),
+        }
+        for scope in {**following, **now}
+    ]
+    return {
+        "version": homing.number,
+        "rules": sorted(rules, key=lambda rule: (rule["prefix"] is None, rule["database"] is None)),
+        "is_moving": routing.is_moving,
+        "is_taken_over": bool(homing.taken_from),
+        "each_safe_quorum": routing.level_home or None,
     }
 
 

@@ -12,7 +12,7 @@ from trio_dynomite.admin import document
 from trio_dynomite.admin.availability import Availability, Levels, availability_of
 from trio_dynomite.admin.events import merged
 from trio_dynomite.admin.problems import Settings, find_problems, status_of
-from trio_dynomite.admin.reports import Reports, with_other_users
+from trio_dynomite.admin.reports import Reports, with_other_homes, with_other_users
 from trio_dynomite.config import kinds
 from trio_dynomite.data.databases import name_of
 from trio_dynomite.server.report.troubles import Trouble
@@ -47,7 +47,13 @@ class Observer:
             await trio.lowlevel.checkpoint()  # with many tokens it takes time: clients come first
         fresh = self.reports.fresh
         others = with_other_users(self.server.coordinator.node.name, fresh)
-        result = self._seen(fresh, datacenters, users_differ=others, reports_missing=self.reports.missing)
+        result = self._seen(
+            fresh,
+            datacenters,
+            users_differ=others,
+            homes_differ=with_other_homes(self.server.coordinator.node.name, fresh),
+            reports_missing=self.reports.missing,
+        )
         heard = self.reports.heard
         result["slow_commands"] = document.slow_commands_of(heard)
         result["events"] = merged({name: one.report.events for name, one in heard.items()})
@@ -65,6 +71,7 @@ class Observer:
             "status": "ok",
             "cluster": document.cluster_of(server),
             "datacenters": datacenters,
+            "homes": document.homes_of(coordinator),
             "problems": [],
             "work": document.work_of(reports),
             "hints": document.hints_of(reports),
@@ -74,6 +81,7 @@ class Observer:
         }
         for datacenter in datacenters:
             datacenter["lag_seconds"] = document.lag_of(result["nodes"], datacenter["name"])
+            datacenter["is_home"] = datacenter["name"] in coordinator.homes.routing.homing.now.datacenters
         troubles = {name: report.troubles for name, report in reports.items()}
         own = coordinator.node.name
         found = [Trouble(kind, result["time"], nodes) for kind, nodes in seen_here.items() if nodes]
@@ -97,7 +105,7 @@ class Observer:
         )
 
     def where(self, key: bytes) -> dict[str, Any]:
-        """Where a key is: its position and its ranges."""
+        """Where a key is: its position, its home and its ranges."""
         self.turn(self.reports.look)
         coordinator = self.server.coordinator
         position = coordinator.table.ring.partitioner.position(name_of(0, key))
@@ -105,6 +113,7 @@ class Observer:
             "time": round(coordinator.turn.now_ms / 1000, 1),
             "key": key.decode("utf-8", "replace"),
             "position": position,
+            "home": coordinator.homes.routing.homing.now.of(name_of(0, key)) or None,
             "datacenters": [self._availability(name).at(position) for name in self._datacenters],
         }
 

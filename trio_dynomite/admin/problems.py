@@ -24,16 +24,24 @@ STATUS = {CRITICAL: "critical", WARNING: "warning"}
 """By the worst severity; with only notices, all is ok."""
 _ORDER = (CRITICAL, WARNING, NOTICE)
 _SYNCING = frozenset({"WRITES_ONLY", "RESUMING"})
-_GRACE_S = {"link_down": 10.0, "move_stuck": 5.0, "rings_differ": 30.0, "tombstones_held": 86_400.0}
+_GRACE_S = {
+    "move_stuck": 5.0,
+    "home_move_stuck": 5.0,
+    "link_down": 10.0,
+    "rings_differ": 30.0,
+    "tombstones_held": 86_400.0,
+}
 """These problems are reported only after this many seconds."""
-_SHARED = frozenset(
+_OF_HOMES = frozenset({"homes_unchosen", "home_unknown", "home_move_stuck", "home_taken"})
+_SHARED = _OF_HOMES | frozenset(
     {"rings_differ", "peers_behind", "slots_moving", "move_stuck", "nodes_refuse", "seeds_unmet"}
 )
 """Several nodes report the same problem: the worst is shown."""
 _DEPARTURES = frozenset({"nodes_leaving", "nodes_left"})
 """The reports of each of these kinds are joined into one."""
-_OF_OTHERS = _DEPARTURES | frozenset(
-    {"reports_missing", "hints_lost", "tombstones_held", "peers_behind", "slots_moving", "move_stuck"}
+_OF_OTHERS = _DEPARTURES.union(
+    _OF_HOMES,
+    {"reports_missing", "hints_lost", "tombstones_held", "peers_behind", "slots_moving", "move_stuck"},
 )
 """These are not about the node that reports them."""
 _INCOMPLETE = frozenset({"no_quorum", "writes_in_doubt", "data_missing"})
@@ -163,7 +171,8 @@ def _unavailable(
         here = [node for node in nodes.values() if node["datacenter"] == datacenter["name"]]
         is_whole = _INCOMPLETE.isdisjoint([one.kind for one in reported])
         may_be_takeover = is_whole and not _is_cut(reported, nodes)
-        if where and not any([node["liveness"] == "up" for node in here]):
+        is_lost = bool(where) and not any([node["liveness"] == "up" for node in here])
+        if is_lost:
             text, details = f"No node{where} can be reached", (_UNREACHABLE, *_start(missing))
         elif full and all([part["is_readable"] for part in lost]):
             missing = list(dict.fromkeys([*full, *missing]))
@@ -177,6 +186,22 @@ def _unavailable(
             )
             details = _needs(datacenter, lost, nodes.values()), *way_out
         yield _problem("keys_unavailable", CRITICAL, missing, since, text, *details)
+        if datacenter["is_home"] and where and (is_lost or document["time"] - since >= _TAKEOVER_S):
+            yield _home_lost(document, datacenter["name"], missing, since)
+
+
+def _home_lost(document: Document, home: str, missing: Sequence[str], since: float) -> Problem:
+    others = [one["name"] for one in document["datacenters"] if one["writable_ratio"] == 1]
+    return _problem(
+        "home_unavailable",
+        CRITICAL,
+        missing,
+        since,
+        f"The home {home} is unavailable",
+        "So writes and quorum reads of its keys fail in the other datacenters, too.",
+        f"If {home} is lost, take its keys over. Writes that it has not sent yet are lost:" if others else "",
+        ("home", others[0], "--from", home, "--force") if others else "",
+    )
 
 
 def _is_cut(reported: Iterable[Trouble], nodes: Mapping[str, Mapping[str, Any]]) -> bool:
@@ -358,10 +383,11 @@ def _troubles(
     document: Document, troubles: Mapping[str, Sequence[Trouble]], settings: Settings
 ) -> Iterator[Problem]:
     can_all = all([each["readable_ratio"] == each["writable_ratio"] == 1 for each in document["datacenters"]])
+    can_all &= "home_unknown" not in [one.kind for reported in troubles.values() for one in reported]
     up = {node["name"]: node for node in document["nodes"] if node["liveness"] == "up"}
     found = [(name, trouble) for name, reported in troubles.items() for trouble in reported]
     found = [*[one for one in found if one[1].kind not in _DEPARTURES], *_departures(found, up)]
-    shown: set[str] = set()
+    here, shown = document["datacenters"][0]["name"], set[str]()
     for name, reported in sorted(found, key=lambda one: -one[1].figure):
         kind, trouble = reported.kind, reported
         if kind not in ADVICE or document["time"] - trouble.since < _GRACE_S.get(kind, -inf):
@@ -380,7 +406,8 @@ def _troubles(
         if kind in _SHARED and kind in shown:
             continue
         shown.add(kind)
-        severity, *texts = astuple(advice_for(name, trouble, follows_files=settings.follows_files))
+        advice = advice_for(name, trouble, datacenter=here, follows_files=settings.follows_files)
+        severity, *texts = astuple(advice)
         nodes = trouble.nodes if kind in _OF_OTHERS else [name, *trouble.nodes]
         yield _problem(kind, severity, nodes, trouble.since, *texts)
 

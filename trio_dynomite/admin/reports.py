@@ -169,6 +169,12 @@ def _report_in(answer: Any) -> Report | None:
     return None if answer is LOST or answer is None else read_report(answer)
 
 
+def with_other_homes(own: str, reports: Mapping[str, Report]) -> list[str]:
+    """Return the nodes that follow other `[homes]` of their files than this one."""
+    found = {name: one.homes_of_file for name, one in reports.items() if one.homes_of_file is not None}
+    return sorted([name for name, homes in found.items() if homes != found.get(own, homes)])
+
+
 def with_other_users(own: str, reports: Mapping[str, Report]) -> list[str]:
     """The nodes that know the same changes of users as the node `own`, and still have other users."""
     mine = reports[own].users

@@ -100,7 +100,9 @@ def reserve(document: Document) -> str:
     if not whole:
         return "The other keys are available." if any(map(available_ratio, datacenters)) else ""
     if len(whole) < len(datacenters):
-        return f"Clients in {words.names(whole)} can read and write every key."
+        homes = [each["name"] for each in datacenters if each.get("is_home") and each["name"] not in whole]
+        but = f" that does not have its home in {words.names(homes, 'or')}" if homes else ""
+        return f"Clients in {words.names(whole)} can read and write every key{but}."
     if len(document["nodes"]) == 1:
         return "There is one replica of each. With two more racks, any one node may fail."
     tight = [each for each in datacenters if each["spare_replicas"] <= 0]

@@ -67,15 +67,16 @@ def carry_out(
 
 def post(options: Namespace, body: Mapping[str, Any], path: str = PATH) -> Document:
     """Send a change to a node that answers. If that one fails, another follows: changes can be repeated."""
-    return _repeated(lambda: fetch(ask(targets(options), PATH)[0], path, body, token(options)))
+    return repeated(lambda: fetch(ask(targets(options), PATH)[0], path, body, token(options)))
 
 
 def current(options: Namespace) -> Document:
     """Return the plan. A busy node may need some seconds for the first request to its admin port."""
-    return _repeated(lambda: ask(targets(options), PATH)[1])
+    return repeated(lambda: ask(targets(options), PATH)[1])
 
 
-def _repeated(request: Callable[[], Document]) -> Document:
+def repeated(request: Callable[[], Document]) -> Document:
+    """Make a request, and again if no node answers."""
     attempts = _ATTEMPTS
     while True:
         try:

@@ -11,7 +11,7 @@ from trio_dynomite import cli
 from trio_dynomite.cli._options import FILE
 from trio_dynomite.wording import RUN_AS
 
-_FILE_IS_OPTION = ("certs", "cli", "join", "remove", "replace")
+_FILE_IS_OPTION = ("certs", "cli", "home", "join", "remove", "replace")
 _ASK_NO_ADMIN_PORT = ("", "certs", "cli", "config")
 
 

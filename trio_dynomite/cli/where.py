@@ -35,8 +35,10 @@ def run(options: Namespace) -> int:
     from urllib.parse import quote
 
     place, document = cluster(options)
-    position = fetch(place, f"/api/where?key={quote(os.fsencode(options.key), safe='')}")["position"]
-    found = part(document, options.key, position)
+    answer = fetch(place, f"/api/where?key={quote(os.fsencode(options.key), safe='')}")
+    found = part(document, options.key, answer["position"])
+    if answer.get("home"):
+        found["home"] = answer["home"]
     if options.json:
         _options.write_json(found)
     elif _options.is_for_people(options):
@@ -78,7 +80,8 @@ def lines(document: Document, found: Document, width: int, style: Style) -> list
     """The replicas in each datacenter, the primary first, and whether they are enough."""
     is_slot = document["cluster"]["partitioner"] == "slots"
     at = f"in slot {found['position']}" if is_slot else f"at {found['position']} of the ring"
-    answer = paragraph(f"{words.clean(found['key'])} is {at}.", width, style=style)
+    home = f" Its home is {found['home']}." if "home" in found else ""
+    answer = paragraph(f"{words.clean(found['key'])} is {at}.{home}", width, style=style)
 
     nodes, datacenters = nodes_by_name(document), found["datacenters"]
     edge = max(len(datacenter["name"]) for datacenter in datacenters) + _GAP

@@ -176,7 +176,7 @@ def test_appends_to_a_memcached_item_with_flags_are_a_conflict(flags: int, is_cu
 
     items = {node.coordinator.keyspace.item(b"k") for node in simulation.nodes.values()}
     assert [item and item[:2] for item in items] == [(b"vx", 7)]
-    assert problems(simulation).keys() == {"writes_discarded"}
+    assert problems(simulation).keys() == {"writes_discarded", "homes_unchosen"}
 
 
 def test_refused_clients_are_a_problem_until_the_statistics_are_reset() -> None:
@@ -246,7 +246,7 @@ def test_a_peer_that_acknowledges_nothing_is_behind() -> None:
     simulation.nodes[FAR].coordinator.store.health.has_unstored = True
     simulation.ask(A, Level.DC_ONE, b"SET", b"k", b"v")
     simulation.run_for(8.0)
-    assert problems(simulation, FAR) == {"peers_behind": f"{FAR} is 8 s behind {A}"}
+    assert problems(simulation, FAR)["peers_behind"] == f"{FAR} is 8 s behind {A}"
 
 
 def test_the_drain_command_knows_that_the_last_replica_that_can_write_is_needed() -> None:

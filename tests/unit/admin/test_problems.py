@@ -45,6 +45,7 @@ def document(
         "readable_ratio": usable[0],
         "writable_ratio": usable[1],
         "ranges": [range_],
+        "is_home": False,
     }
     return {"time": NOW, "answered_by": "a1", "datacenters": [datacenter], "nodes": nodes, "hints": []}
 
@@ -187,7 +188,8 @@ def test_node_that_joins_for_minutes_is_a_warning() -> None:
 def test_every_problem_kind_has_its_detail_and_advice_in_whole_sentences(kind: str) -> None:
     trouble = Trouble(kind, NOW - 90_000, ["b1"], "it broke", 2.0)
     (problem,) = find_problems(document(), {"a1": [trouble]}, SETTINGS)
-    assert ("b1" if kind in ("nodes_leaving", "nodes_left") else "a1") in problem["text"]
+    named = {"nodes_leaving": "b1", "nodes_left": "b1", "home_unknown": "it broke"}
+    assert kind in ("homes_unchosen", "home_taken") or named.get(kind, "a1") in problem["text"]
     assert problem["detail"].endswith(".")
     assert problem["advice"].endswith(":" if problem["command"] else ".")
 

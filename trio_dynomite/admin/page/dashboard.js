@@ -2,7 +2,7 @@
 
 import { chosen, page, parameter } from "./cluster.js";
 import { drawLoad, readChart } from "./charts.js";
-import { drawLists, drawNodes, sortBy } from "./lists.js";
+import { drawDatacenters, drawLists, drawNodes, sortBy } from "./lists.js";
 import { choose, drawRing, pick, point, walk } from "./ring.js";
 import { drawVerdict, toggleProblems } from "./verdict.js";
 import { h, put } from "./text.js";
@@ -22,6 +22,7 @@ function draw() {
   drawRing(node);
   drawLoad(node);
   drawLists(node?.name);
+  drawDatacenters();
   if (!node) drawNodes();
   put($("foot"), h`trio-dynomite ${page.doc.cluster.version}`);
 }

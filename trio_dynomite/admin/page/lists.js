@@ -67,6 +67,35 @@ function since(node, kind) {
   return node.heard_seconds > STALE_S && `, figures ${span(node.heard_seconds)} old`;
 }
 
+/** With several datacenters: the keys whose home each one is, and how old the writes are that it lacks. */
+export function drawDatacenters() {
+  const { datacenters, homes } = page.doc;
+  const rules = homes?.rules ?? [];
+  const keysOf = rule =>
+    rule.prefix != null
+      ? h`keys that begin with <code>${rule.prefix}</code>`
+      : rule.database != null
+        ? `database ${rule.database}`
+        : `all ${rules.length > 1 ? "other " : ""}keys`;
+  const items = datacenters.map(dc => {
+    const own = rules.filter(rule => rule.home === dc.name);
+    const parts = own.map(
+      (rule, i) =>
+        h`${i > 0 && "; "}${keysOf(rule)}${rule.target !== rule.home && ` (moving to ${rule.target ?? "the next rule"})`}`,
+    );
+    const lag = dc.lag_seconds ? `${duration(dc.lag_seconds)} behind` : "less than 0.1 s behind";
+    return h`<li><b>${dc.name}</b><span>${own.length ? h`Home of ${parts}` : "Home of no keys"}</span>
+      <span class="soft">${lag}</span></li>`;
+  });
+  const merged = rules.filter(rule => rule.home === "none").map((rule, i) => h`${i > 0 && "; "}${keysOf(rule)}`);
+  $("datacenters").hidden = datacenters.length < 2;
+  put(
+    $("datacenters"),
+    h`<h2 id="h-datacenters">Datacenters</h2>${list(items, "under", "")}
+    ${merged.length > 0 && h`<p class="soft">Written in any datacenter, and merged: ${merged}.</p>`}`,
+  );
+}
+
 /** Of the whole cluster, or of the node that is called `name`. */
 export function drawLists(name) {
   const isMine = entry => !name || entry.node === name;

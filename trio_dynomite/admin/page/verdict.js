@@ -107,7 +107,9 @@ function reserve() {
   if (unknown.length) return `Nothing is known of ${names(unknown.map(dc => dc.name))}.`;
   const whole = all.filter(dc => reach(dc) === 1);
   if (whole.length < all.length) {
-    if (whole.length) return `Clients in ${names(whole.map(dc => dc.name))} can read and write every key.`;
+    const homes = all.filter(dc => dc.is_home && reach(dc) < 1).map(dc => dc.name);
+    const but = homes.length ? ` that does not have its home in ${names(homes, "or")}` : "";
+    if (whole.length) return `Clients in ${names(whole.map(dc => dc.name))} can read and write every key${but}.`;
     return all.some(dc => reach(dc) > 0) && "The other keys are available.";
   }
   if (page.doc.nodes.length === 1)

@@ -103,6 +103,8 @@ _SENTENCES: Mapping[str, tuple[str, str | Callable[[Facts], str]]] = {
     "digest.drifted": (WARNING, "{own} has corrected the digest of slot {slot}: its memory may be faulty"),
     "ring.adopted": (INFO, _adopted),
     "ring.shed": (INFO, _handed_over),
+    "home.taken_over": (WARNING, "{own} has changed the homes of keys without their former home"),
+    "home.given_way": (WARNING, "{own} has rolled back {keys} of its keys, whose home was taken over"),
     "snapshot.made": (INFO, "{own} has made a snapshot"),
     "snapshot.failed": (WARNING, "{own} could not make a snapshot: {reason}"),
     "backup.made": (INFO, "{own} has made a backup"),

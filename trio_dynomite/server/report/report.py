@@ -24,6 +24,7 @@ from trio_dynomite.server.report.events import Event, events_of
 from trio_dynomite.server.report.troubles import Trouble, refuses_writes
 from trio_dynomite.server.report.work import Job
 from trio_dynomite.storage.contract import SLOTS
+from trio_dynomite.topology.homes import Homes
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.liveness.own_state import OwnState
@@ -132,6 +133,8 @@ class Report(msgspec.Struct, array_like=True, kw_only=True):
     """The replica sets on which its quorums wait for previous replicas."""
     without_keys: list[int] = []
     """Those whose keys it lacks, and waits for. After a restore, its peers cannot tell that from the ring."""
+    homes_of_file: Homes | None = None
+    """None if those of the cluster map count."""
 
     @property
     def has_full_storage(self) -> bool:
@@ -214,6 +217,7 @@ def report_of(server: Server, *, with_standings: bool = False) -> Report:
         spanning_per_s=spanning,
         spanning_s=rates["spanning_usec"] / spanning / 1e6 if spanning else None,
         without_previous_owners=[replica_set.number for replica_set in lasting if not replica_set.has_left],
+        homes_of_file=None if coordinator.homes.routing.homing.number else coordinator.homes.of_file,
         without_keys=[
             one.number for one in lasting if one.lacks_keys and coordinator.cluster.initial_sync.waits_for
         ],

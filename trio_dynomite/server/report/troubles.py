@@ -11,8 +11,10 @@ from typing import TYPE_CHECKING
 import msgspec
 from attrs import define, field
 
+from trio_dynomite.config.checks import lacks_homes
 from trio_dynomite.config.security import CERTIFICATE_DAYS
 from trio_dynomite.coordinator.limits.full_memory import FULL_RATIO
+from trio_dynomite.data.databases import key_of
 from trio_dynomite.membership.seeds import joined
 from trio_dynomite.model import NodeState
 from trio_dynomite.storage.usage import NO_EVICTION
@@ -84,6 +86,7 @@ class Troubles:
             *_of_copies(server),
             *_of_peers(coordinator),
             *_of_moves(coordinator),
+            *_of_homes(server),
             *self._of_counters(),
             *[Trouble(kind, reason=reason) for kind, why in self.reasons.items() if (reason := why())],
         ]
@@ -91,11 +94,11 @@ class Troubles:
         return [msgspec.structs.replace(trouble, since=self._since[trouble.kind]) for trouble in found]
 
     def _of_counters(self) -> Iterator[Trouble]:
+        coordinator = self.server.coordinator
+        reasons = {"writes_discarded": _prefix_without_home(coordinator)}
         for kind, total in incident_totals(self.server).items():
-            if recent := self._incidents.setdefault(kind, Incidents()).look(
-                total, self.server.coordinator.turn.mono_s
-            ):
-                yield Trouble(kind, figure=recent)
+            if recent := self._incidents.setdefault(kind, Incidents()).look(total, coordinator.turn.mono_s):
+                yield Trouble(kind, reason=reasons.get(kind, ""), figure=recent)
 
 
 def incident_totals(server: Server) -> dict[str, int]:
@@ -256,6 +259,27 @@ def _of_moves(coordinator: Coordinator) -> Iterator[Trouble]:
         yield Trouble("nodes_leaving", nodes=leaving_nodes)
     elif moves.from_file.is_deleted:
         yield Trouble("nodes_left", nodes=[coordinator.node.name])
+
+
+def _of_homes(server: Server) -> Iterator[Trouble]:
+    homes, datacenters = server.coordinator.homes, server.coordinator.table.ring.owning_datacenters
+    homing = homes.routing.homing
+    if lacks_homes(server.settings, homing.following or homing.now, datacenters):
+        yield Trouble("homes_unchosen")
+    if server.coordinator.roster.has_served and (unknown := homing.now.datacenters - {*datacenters}):
+        yield Trouble("home_unknown", reason=min(unknown))
+    if homes.obstacle and homes.routing.is_moving:
+        yield Trouble("home_move_stuck", reason=homes.obstacle)
+    if homing.taken_from:
+        yield Trouble("home_taken")
+
+
+def _prefix_without_home(coordinator: Coordinator) -> str:
+    """Return the key of the last conflict between datacenters up to its first colon, until it has a home."""
+    name = coordinator.cluster.conflicts.far_key
+    if name is None or coordinator.homes.routing.homing.now.of(name):
+        return ""
+    return b"".join(key_of(name).partition(b":")[:2]).decode("utf-8", "ignore")
 
 
 def _lags(roster: Roster) -> dict[str, float]:
