@@ -1,4 +1,4 @@
-"""Proxies on the loopback interface, which cut the links between servers without a firewall.
+"""Proxies on the loopback interface, which cut or delay the links between servers.
 
 Each server belongs to a named machine, and announces the port of its proxy. During a cut, datagrams are lost,
 and the bytes of a connection wait, as TCP would send them again. Unlike a network, a proxy still accepts
@@ -7,8 +7,11 @@ connections then.
 
 import socket
 import threading
-from collections.abc import Callable, Iterable
+import time
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack, suppress
+from functools import partial
+from queue import SimpleQueue
 
 from attrs import define, field
 
@@ -33,6 +36,8 @@ class Proxies:
     caller_of: Callable[[str, bytes], str]
     """The machine that has opened a connection, by its address and its first bytes. If they do not tell, it
     is "", and any cut of the called machine holds the connection."""
+    delay_s: Callable[[frozenset[str]], float] = lambda link: 0.0
+    """How long the bytes of a connection travel between two machines."""
     _by_target: dict[int, _Proxy] = field(factory=dict)
     _cuts: set[frozenset[str]] = field(factory=set)
     _healed: threading.Condition = field(factory=threading.Condition)
@@ -107,9 +112,10 @@ class Proxies:
                 back.join()
 
     def _pass_bytes(self, source: socket.socket, target: socket.socket, link: frozenset[str]) -> None:
+        chunks = iter(partial(source.recv, _CHUNK), b"")
         with suppress(OSError):
             target.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            while data := source.recv(_CHUNK):
+            for data in _delayed(chunks, delay_s) if (delay_s := self.delay_s(link)) else chunks:
                 self._wait_for(link)
                 target.sendall(data)
         self._wait_for(link)
@@ -124,6 +130,22 @@ class Proxies:
                 if sender is not None and frozenset((sender.machine, proxy.machine)) not in self._cuts:
                     with suppress(OSError):
                         sender.datagrams.sendto(data, (HOST, proxy.target))
+
+
+def _delayed(chunks: Iterator[bytes], delay_s: float) -> Iterator[bytes]:
+    """Yield each chunk so long after it has arrived."""
+    arrived = SimpleQueue[tuple[float, bytes]]()
+
+    def read() -> None:
+        with suppress(OSError):
+            for data in chunks:
+                arrived.put((time.monotonic() + delay_s, data))
+        arrived.put((0.0, b""))
+
+    _spawn(read)
+    for due_s, data in iter(arrived.get, (0.0, b"")):
+        time.sleep(max(0.0, due_s - time.monotonic()))
+        yield data
 
 
 def _spawn(run: Callable[..., None], *arguments: object) -> threading.Thread:

@@ -10,7 +10,7 @@ from importlib.util import find_spec
 from pathlib import Path
 
 import trio_dynomite
-from benchmarks import elements, failover, latency, recovery, servers, spanning, stored
+from benchmarks import datacenters, elements, failover, latency, recovery, servers, spanning, stored
 from benchmarks.measure import Plan
 from benchmarks.tables import Figures
 from trio_dynomite.native import why_missing
@@ -22,6 +22,7 @@ PARTS: Mapping[str, Callable[[Plan], Figures]] = {
     "storage": stored.measure_cpu,
     "disk": stored.measure_space,
     "transactions": spanning.measure,
+    "datacenters": datacenters.measure,
     "failover": failover.measure,
     "copy": recovery.measure_copy,
     "snapshot": recovery.measure_snapshot,

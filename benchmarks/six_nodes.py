@@ -1,4 +1,4 @@
-"""Three racks of two nodes at DC_QUORUM, and the faults that can strike them. Tests use them, too."""
+"""Six nodes at DC_QUORUM, and the faults that can strike them. Tests use them, too."""
 
 from pathlib import Path
 
@@ -8,20 +8,22 @@ from trio_dynomite.testing.local import PATIENCE_S, LocalCluster, LocalNode, Sec
 
 _NAME = 3
 """The place of a node's name in HELLO."""
+ROUND_TRIP_S = 0.08
+"""Between `TwoDatacenters`."""
 
 
-class SixNodes(LocalCluster):
+class _Proxied(LocalCluster):
     """A cluster whose nodes reach each other through proxies. Clients reach them directly."""
 
-    def __init__(self, sections: Sections | None = None, directory: Path | None = None) -> None:
+    def __init__(
+        self, layout: dict[str, list[int]], sections: Sections | None, directory: Path | None
+    ) -> None:
         self._proxies = Proxies(_caller_of)
         self._sections = {
             "consistency": {"read": "DC_QUORUM", "write": "DC_QUORUM"},
             **(sections or {}),
         }
-        super().__init__({"dc1": [2, 2, 3]}, self._sections, directory)
-        self._spare = self.nodes.pop("node7")
-        self.configure(self._sections)
+        super().__init__(layout, self._sections, directory)
 
     def configure(self, sections: Sections) -> None:
         """Write `cluster.toml`, in which each node announces its proxy."""
@@ -39,9 +41,6 @@ class SixNodes(LocalCluster):
         for node in self:
             self._proxies.listen(node.name)
         super().start(timeout_s)
-        ports = {node.port for node in self}
-        wait_until(lambda: ports <= _owners(self["node1"]), "all nodes have slots", timeout_s=timeout_s)
-        self.wait_stable(timeout_s)
 
     def end(self) -> None:
         """End the nodes and their proxies."""
@@ -62,6 +61,46 @@ class SixNodes(LocalCluster):
         """Pause a node."""
         node.freeze()
 
+    def mend(self) -> None:
+        """End all faults, and wait until the cluster is at rest."""
+        self._proxies.heal()
+        for node in self:
+            node.thaw()
+        self.start()
+
+
+class TwoDatacenters(_Proxied):
+    """Three racks in the west, node1 to node3, and three in the east."""
+
+    def __init__(self, sections: Sections | None = None, directory: Path | None = None) -> None:
+        super().__init__({"west": [1, 1, 1], "east": [1, 1, 1]}, sections, directory)
+        self._proxies.delay_s = self._delay_s
+
+    def _delay_s(self, link: frozenset[str]) -> float:
+        datacenters = {node.datacenter for node in self if node.name in link}
+        return ROUND_TRIP_S / 2 if len(datacenters) > 1 else 0.0
+
+    def split(self) -> None:
+        """Cut all links between the datacenters."""
+        for node in self:
+            self._proxies.cut(node.name, [far.name for far in self if far.datacenter != node.datacenter])
+
+
+class SixNodes(_Proxied):
+    """Three racks of two nodes."""
+
+    def __init__(self, sections: Sections | None = None, directory: Path | None = None) -> None:
+        super().__init__({"dc1": [2, 2, 3]}, sections, directory)
+        self._spare = self.nodes.pop("node7")
+        self.configure(self._sections)
+
+    def start(self, timeout_s: float = PATIENCE_S) -> None:
+        """Also wait until all nodes have slots."""
+        super().start(timeout_s)
+        ports = {node.port for node in self}
+        wait_until(lambda: ports <= _owners(self["node1"]), "all nodes have slots", timeout_s=timeout_s)
+        self.wait_stable(timeout_s)
+
     def cut_off(self, node: LocalNode) -> None:
         """Cut all links of a node."""
         self._proxies.cut(node.name, self.nodes)
@@ -76,13 +115,6 @@ class SixNodes(LocalCluster):
         """Add a node to the rack of this one, and wait until it has its slots. That needs seeds."""
         self._spare.rack, self.nodes[self._spare.name] = node.rack, self._spare
         self.configure(self._sections)
-        self.start()
-
-    def mend(self) -> None:
-        """End all faults, and wait until the cluster is at rest."""
-        self._proxies.heal()
-        for node in self:
-            node.thaw()
         self.start()
 
 

@@ -47,9 +47,18 @@ ON_ONE_MACHINE = [
 ON_THREE_MACHINES = _docs("containers deployment setup")
 ON_OPERATING = _docs("backups runbooks storage storage-servers upgrade")
 ON_GROWING = _docs("growing tokens")
+ON_DATACENTERS = _docs("datacenters")
 WITH_TLS = _docs("memcached security")
 WITH_PROGRAMS = _docs("errors recipes transactions")
-FOLLOWED = [*ON_OPERATING, *ON_GROWING, *WITH_PROGRAMS, *ON_ONE_MACHINE, *ON_THREE_MACHINES, *WITH_TLS]
+FOLLOWED = [
+    *ON_OPERATING,
+    *ON_GROWING,
+    *ON_DATACENTERS,
+    *WITH_PROGRAMS,
+    *ON_ONE_MACHINE,
+    *ON_THREE_MACHINES,
+    *WITH_TLS,
+]
 
 
 def to_run(page: Path) -> list[str]:

@@ -138,6 +138,15 @@ def test_the_headline_says_whether_keys_can_be_read_and_written(dashboard: Dashb
     assert page.locator("#icon").get_attribute("href") == "page/critical.svg"
 
 
+def test_datacenters_are_shown_with_their_homes_and_their_lag(dashboard: Dashboard) -> None:
+    shown = document(node("node1", datacenter="west"), node("node2", datacenter="east"))
+    shown["datacenters"][1]["lag_seconds"] = 7
+    rule = {"prefix": "jobs:", "database": None, "home": "west", "target": "east"}
+    dashboard.show(shown | {"homes": {"rules": [rule]}})
+    dashboard.sees("#datacenters", "Home of keys that begin with jobs: (moving to east)")
+    dashboard.sees("#datacenters", "7.0 s behind")
+
+
 def test_title_names_no_unavailable_keys_for_an_expiring_certificate(dashboard: Dashboard) -> None:
     problem = {"kind": "certificate_expires", "severity": "critical", "nodes": ["node1"], "since": None}
     problem |= {"text": "A certificate of node1 expires in 1 day", "detail": "", "advice": "", "command": ""}

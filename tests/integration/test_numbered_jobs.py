@@ -1,17 +1,18 @@
-"""Job queues notice nothing when other nodes than their own are killed, paused and cut off.
+"""Job queues notice nothing when other nodes than their own fail, or when their home datacenter moves.
 
 Each library has one program. With `work NUMBER`, it is a worker that appends the numbers of its jobs to the
 file `DONE`. With `add`, it adds a job for each line of its input, and at the end of that fails unless the
 library takes all for successful.
 
 `QUEUE_JOBS=5000` lets each fault strike each other node, with the default timeouts of nodes and libraries.
+Two datacenters then run as many jobs.
 """
 
 import os
 import re
 import signal
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from itertools import count, product
 from pathlib import Path
@@ -19,9 +20,10 @@ from pathlib import Path
 import pytest
 from attrs import define
 
-from benchmarks.six_nodes import SixNodes
+from benchmarks.six_nodes import SixNodes, TwoDatacenters
 from benchmarks.slots import primaries
 from tests.integration import others
+from trio_dynomite.cli.launch.command_line import run
 from trio_dynomite.data.databases import commit_log_of
 from trio_dynomite.testing.local import PATIENCE_S, LocalNode, wait_until
 from trio_dynomite.topology.partitioner import redis_slot
@@ -65,22 +67,32 @@ class Jobs:
             assert all(process.poll() is None for process in self.processes), "a process has exited"
             return len(set(self.done())) >= self.added - but
 
-        wait_until(has_run, f"{self.added - but} jobs have run", timeout_s=2 * PATIENCE_S)
+        wait_until(has_run, f"{self.added - but} jobs have run", timeout_s=2 * PATIENCE_S + JOBS / 10)
+
+    def assert_each_has_run_once(self) -> None:
+        producer, *workers = self.processes
+        producer.stdin.close()
+
+        assert producer.wait() == 0
+        assert [worker.poll() for worker in workers] == [None, None]
+        assert self.done() == list(range(JOBS))
+        assert not re.findall(r"\b(?:UNKNOWN|NOREPLICAS|TIMEOUT|CLUSTERDOWN) .*", self.output)
 
 
 @contextmanager
-def running(program: str, folder: Path, variables: dict[str, str]) -> Iterator[Jobs]:
-    """A producer and two workers."""
+def running(program: str, folder: Path, queue: str, nodes: Sequence[LocalNode]) -> Iterator[Jobs]:
+    """A producer and two workers, each at its node."""
+    variables = {"QUEUE": queue, "DONE": str(folder / "done")} | ({} if IS_LONG else {"TIMEOUT": "600"})
     jobs, command = Jobs(folder, []), others.command_for(program)
     (folder / "done").touch()
     with ExitStack() as stack:
         output = stack.enter_context((folder / "output").open("ab"))
         stack.callback(lambda: print(f"The logs are in {folder}\n{jobs.output[-6000:]}"))
-        for role in ("add", "work 0", "work 1"):
+        for role, node in zip(("add", "work 0", "work 1"), nodes, strict=True):
             process = subprocess.Popen(
                 [*command, *role.split()],
                 bufsize=0,
-                env={**os.environ, **variables, "DONE": str(folder / "done")},
+                env={**os.environ, **variables, "PORTS": str(node.port)},
                 stdin=subprocess.PIPE,
                 stdout=output,
                 stderr=output,
@@ -126,13 +138,26 @@ def test_each_job_runs_once_while_other_nodes_fail(library: str, tmp_path: Path)
         queue = next(name for name in names if of_slot[redis_slot(key.format(name).encode())] is first)
         rest = [node for node in cluster if node is not first]
         home = rest.pop(list(LIBRARIES).index(library))  # some are replicas of the queue, and some are not
-        variables = {"PORTS": str(home.port), "QUEUE": queue} | ({} if IS_LONG else {"TIMEOUT": "600"})
-        with running(program, tmp_path, variables) as jobs:
+        with running(program, tmp_path, queue, [home] * 3) as jobs:
             strike(cluster, jobs, [first, *rest] if IS_LONG else [first], home)
-            producer, *workers = jobs.processes
-            producer.stdin.close()
+            jobs.assert_each_has_run_once()
 
-            assert producer.wait() == 0
-            assert [worker.poll() for worker in workers] == [None, None]
-            assert jobs.done() == list(range(JOBS))
-            assert not re.findall(r"\b(?:UNKNOWN|NOREPLICAS|TIMEOUT|CLUSTERDOWN) .*", jobs.output)
+
+@pytest.mark.parametrize("library", ["celery", "bullmq"])
+def test_each_job_runs_once_with_workers_in_two_datacenters(library: str, tmp_path: Path) -> None:
+    """The producer is in the east, and begins far from the home."""
+    sections = {
+        "homes": {"default": "west"},
+        "admin": {"open_changes": True},
+        "timeouts": {} if IS_LONG else _PATIENT,
+    }
+    with TwoDatacenters(sections) as cluster:
+        nodes = [cluster[name] for name in ("node4", "node2", "node5")]
+        with running(LIBRARIES[library][0], tmp_path, "jobs", nodes) as jobs:
+            for home in ("east", "west"):
+                jobs.add(JOBS // 3)
+                jobs.wait_done(but=JOBS // 6)
+                assert run(["home", home, "--file", str(cluster.directory / "cluster.toml")]) == 0
+            jobs.add(JOBS - jobs.added)
+            jobs.wait_done()
+            jobs.assert_each_has_run_once()

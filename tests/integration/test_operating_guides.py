@@ -1,4 +1,4 @@
-"""The guides for operators: backups of each engine, runbooks, an upgrade's steps, growing and shrinking."""
+"""The guides for operators: backups of each engine, runbooks, upgrades, growing, shrinking, and homes."""
 
 import json
 import re
@@ -11,8 +11,9 @@ import pytest
 import redis
 
 from tests import servers
-from tests.integration.manual import ON_GROWING, ON_OPERATING, Reader
+from tests.integration.manual import ON_DATACENTERS, ON_GROWING, ON_OPERATING, Reader
 from tests.servers import HoldPorts
+from tests.tidy import pages
 from tests.tidy.source import ROOT
 from trio_dynomite.testing.local import HOST, wait_until
 
@@ -164,4 +165,29 @@ def test_a_cluster_grows_and_shrinks(tmp_path: Path, hold_ports: HoldPorts) -> N
         assert sorted(left) == ["node1", "node3", "node5"]
         reader.run("trio-dynomite rebalance")
         assert client.dbsize() == 20
+    assert not reader.left
+
+
+def test_homes_are_chosen_moved_and_taken_over(tmp_path: Path, hold_ports: HoldPorts) -> None:
+    port = hold_ports(20)[0]
+    reader = Reader(tmp_path, ON_DATACENTERS, {"7100": port})
+    write_file(reader, ".", port, QUORUMS + pages.blocks(ON_DATACENTERS[0], "toml")[-1], ())
+    with (tmp_path / "cluster.toml").open("a") as file:
+        file.writelines(
+            f'[[nodes]]\nname = "{name}"\ndatacenter = "{name}"\nrack = "a"\n' for name in ("east", "west")
+        )
+    with reader.running("trio-dynomite --node east"), redis.Redis(HOST, port) as client:
+        with reader.running("trio-dynomite --node west"):
+            reader.wait_well(".", port, port + 10)
+            client.rpush("jobs", "first")
+            for part in ("trio-dynomite home east --from west", "home west", "--database", "--prefix"):
+                reader.run(part)
+            assert reader.run("trio-dynomite home").splitlines()[1:] == [
+                "bull:mail:\t\teast\teast",
+                "cache:\t\tnone\tnone",
+                "\t1\teast\teast",
+                "\t\twest\twest",
+            ]
+        reader.run("--force")
+        assert client.rpush("jobs", "second") == 2
     assert not reader.left

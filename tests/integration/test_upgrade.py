@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
-from tests.integration import forking
+from tests.integration import admin_port, forking
 from tests.integration.certificates import certify
-from tests.integration.cluster import ONE, QUORUM, Writers, assert_kept, client, key_led_by, set_all
+from tests.integration.cluster import EACH, ONE, QUORUM, Writers, assert_kept, client, key_led_by, set_all
 from tests.integration.conftest import MakeCluster
 from tests.integration.released_data import ENGINES, READS, WRITES, sections
 from tests.integration.seeded import SeededNodes, seed
@@ -228,6 +228,22 @@ def test_pipelines_go_through_nodes_of_both_versions(make_cluster: MakeCluster, 
     with ExitStack() as stack:
         clients = [stack.enter_context(client(node)) for node in cluster]
         assert scanned(clients) >= {key.encode() for key in keys}
+
+
+def test_homes_wait_for_the_upgrade_and_the_strongest_level_keeps_working(
+    make_cluster: MakeCluster, code: Code
+) -> None:
+    cluster = make_cluster({"dc1": [1, 1], "dc2": [1, 1]}, {"admin": {"open_changes": True}}, start=False)
+    for name in ("node1", "node2"):
+        run_released(cluster[name], code(LATEST))
+    cluster.start()
+
+    with client(cluster["node3"], EACH) as connected:
+        assert [connected.rpush(f"list{at}", "a", "b") for at in range(9)] == [2] * 9
+        assert connected.pipeline().lpop("list0").lpop("list1").lpop("list2").execute() == [b"a"] * 3
+        assert connected.blpop(["list0", "list3"]) == (b"list0", b"b")
+    refusal = admin_port.request(cluster["node3"], "POST", "/api/homes", json={"home": "dc2"})
+    assert refusal.json()["error"].endswith("upgrade node1, node2")
 
 
 def scanned(clients: list[Any]) -> set[bytes]:
