@@ -3,7 +3,8 @@
     python examples/two_datacenters.py
 
 DC_QUORUM waits only for the local datacenter; replication to the other one is asynchronous. Increments in
-both datacenters add up, because each node counts its own, and reads return the sum.
+both datacenters add up, because each node counts its own, and reads return the sum. Lists do not merge, so
+the queue has a home: the west writes it, also for clients in the east.
 """
 
 from contextlib import ExitStack
@@ -16,7 +17,8 @@ from trio_dynomite.testing.local import LocalCluster, wait_until
 def main() -> None:
     """Write on both sides, kill one, continue on the other, and restart the first."""
     with ExitStack() as stack:
-        cluster = stack.enter_context(LocalCluster({"west": [1, 1], "east": [1, 1]}))
+        homes = {"default": "west", "prefixes": {"visits": "none", "name": "none"}}
+        cluster = stack.enter_context(LocalCluster({"west": [1, 1], "east": [1, 1]}, {"homes": homes}))
         west = connect(cluster, stack, "node1", "DC_QUORUM")
         east = connect(cluster, stack, "node3", "DC_QUORUM")
 
@@ -30,6 +32,12 @@ def main() -> None:
         attempt("west", west, "GET", "visits")
         attempt("east", east, "GET", "visits")
         attempt("east", east, "GET", "name")
+
+        print("\nBoth use one queue, and no job is lost or taken twice:")
+        attempt("west", west, "RPUSH", "jobs", "first")
+        attempt("east", east, "RPUSH", "jobs", "second")
+        attempt("east", east, "LPOP", "jobs")
+        attempt("west", west, "LPOP", "jobs")
 
         print("\nAll nodes in the east are killed (kill -9). The west continues:")
         for name in ("node3", "node4"):

@@ -31,10 +31,11 @@ def test_the_page_shows_each_preset(purpose: str) -> None:
     pages.check(PAGE.name, purpose, f"```toml\n{text}```\n")
 
 
-def test_two_datacenters_are_the_database_with_one_more_line_for_each_node() -> None:
+def test_two_datacenters_are_the_database_with_one_more_line_for_each_node_and_a_home() -> None:
     text = written("--hosts 10.1.0.1")
     for network, name in (("10.1", "west"), ("10.2", "east")):
         text = re.sub(rf'(host = "{network}\..*\n)', rf'\1datacenter = "{name}" # added\n', text)
+    text += '\n[homes] # added\ndefault = "west" # the datacenter in which keys are written\n'
     Path("cluster.toml").write_text(text, encoding="utf-8")
 
     places = [node.place for node in load("cluster.toml", {}).nodes]

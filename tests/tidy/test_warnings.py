@@ -22,6 +22,7 @@ PROBLEMS = {
     "flush_failed": ["memcached.flush_failed"],
     "hints_lost": ["hints.damaged"],
     "hints_unstored": ["hints.log_failed"],
+    "home_taken": ["home.given_way"],
     "internal_errors": ["command.failed", "a connection was closed by a mistake in the node"],
     "loss_accepted": ["data.given_up"],
     "members_unknown": ["members.alone"],
