@@ -83,7 +83,7 @@ def test_a_drained_node_is_a_warning() -> None:
 
 
 def test_the_first_status_waits_for_the_report_of_a_far_node() -> None:
-    cluster = SimCluster.started("a1 x1")
+    cluster = SimCluster.started("a1 x1", settings={"homes.default": "none"})
     cluster.ask("x1", ["EVAL", "while true do end", 1, "k"], level="DC_ONE")
     cluster.delay("a1", "x1", 0.3)
 
@@ -91,7 +91,7 @@ def test_the_first_status_waits_for_the_report_of_a_far_node() -> None:
 
 
 def test_a_node_whose_report_does_not_arrive_does_not_count_as_well() -> None:
-    cluster = SimCluster.started("a1 x1", settings={"timeouts.down_after": 20.0})
+    cluster = SimCluster.started("a1 x1", settings={"timeouts.down_after": 20.0, "homes.default": "none"})
     cluster.pause("x1")
 
     (problem,) = cluster.status("a1")["problems"]
@@ -100,7 +100,7 @@ def test_a_node_whose_report_does_not_arrive_does_not_count_as_well() -> None:
 
 
 def test_the_lag_of_a_datacenter_is_shown_until_it_has_caught_up() -> None:
-    cluster = SimCluster.started("a1 x1", storage="rocksdb")
+    cluster = SimCluster.started("a1 x1", storage="rocksdb", settings={"homes.default": "none"})
     cluster.fill_storage("x1")
     cluster.ask("a1", "SET k v", level="DC_ONE")
     cluster.wait(8.0)

@@ -17,5 +17,5 @@ def test_writes_away_from_home_are_found(monkeypatch):
 def test_a_former_home_that_keeps_its_writes_is_found(monkeypatch):
     monkeypatch.setattr(GivingWay, "is_suspect", lambda self, name: False)
 
-    with pytest.raises(AssertionError):
-        check_homes(2, ("take-over",), "a1 x1")
+    with pytest.raises(AssertionError, match="is undone, and is in"):  # unless its lists lose the merge
+        all(check_homes(seed, ("take-over",), "a1 x1") for seed in range(20))
