@@ -11,6 +11,7 @@ from benchmarks.six_nodes import TwoDatacenters
 from tests.integration.admin_port import get
 from tests.integration.cluster import QUORUM, client
 from trio_dynomite.cli.launch.command_line import run
+from trio_dynomite.config import load
 from trio_dynomite.testing.local import LocalNode, wait_until
 
 pytestmark = pytest.mark.integration
@@ -109,6 +110,21 @@ def test_a_home_that_was_taken_over_gives_way(cluster, operator) -> None:
         assert west.rpush("jobs", "after") == 3
         assert east.keys() == [b"jobs"]
         assert not problem(cluster["node1"], "writes_discarded")
+
+
+def test_homes_outlive_a_cluster_that_stores_nothing(make_cluster) -> None:
+    cluster = make_cluster({"west": [1], "east": [1]}, {"admin": {"open_changes": True}})
+    file = str(cluster.directory / "cluster.toml")
+    for words in (["west"], ["east", "--prefix", "jobs:"], ["none", "--database", "1"]):
+        assert run(["home", *words, "--file", file]) == 0
+    rules = get(cluster["node1"], "/api/homes").json()["rules"]
+    wait_until(lambda: load(file, {}).homes.databases, "the file has the last rule")
+
+    for node in cluster:
+        node.kill()
+    cluster.start()
+
+    assert get(cluster["node2"], "/api/homes").json()["rules"] == rules
 
 
 def test_a_cluster_client_learns_only_of_its_own_datacenter(cluster) -> None:

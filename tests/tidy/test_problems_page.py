@@ -43,7 +43,7 @@ GUIDES = {
     "runbooks.md#memory-grows": "memory_full memory_nearly_full out_of_memory",
     "runbooks.md#replicas-are-behind": "peers_behind",
     "runbooks.md#writes-are-discarded": "writes_discarded",
-    "datacenters.md#choose-homes": "homes_unchosen homes_differ",
+    "datacenters.md#choose-homes": "homes_unchosen homes_differ homes_unsaved",
     "datacenters.md#move-a-home": "home_move_stuck",
     "datacenters.md#when-a-datacenter-is-cut-off-or-lost": "home_taken",
     "runbooks.md#tombstones-grow": "tombstones_held",

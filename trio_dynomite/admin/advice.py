@@ -405,6 +405,13 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             "Their files differ in [homes], so a key can be written in two datacenters, and lose writes.",
             "Give all nodes the same file, and restart them. Or set the homes with the command `home`.",
         ),
+        "homes_unsaved": Advice(
+            WARNING,
+            "{name} cannot save the homes of keys",
+            "{reason} It stores no data either, so the former homes return when all nodes restart.",
+            "Put the rules into [homes] of its file, and send it SIGHUP. To see them:",
+            ("home",),
+        ),
         "home_unknown": Advice(
             CRITICAL,
             "The home {raw_reason} has no nodes",
@@ -421,9 +428,9 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
         ),
         "home_taken": Advice(
             NOTICE,
-            "A home was taken over, and has yet to give way",
+            "The keys of {raw_reason} were taken over",
             "Its nodes roll back their unsent writes of these keys when they return.",
-            "Start or reconnect all nodes, or take the lost ones out of the cluster permanently.",
+            "Start or reconnect its nodes. If they are lost, give them up with the command `remove --force`.",
         ),
         "hints_unstored": Advice(
             WARNING,

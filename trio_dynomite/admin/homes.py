@@ -48,8 +48,7 @@ async def change(site: Site, request: Request) -> Response:
         raise RefusedError(_CONFLICT, refusals[0])
     after = site.coordinator.homes.routing.homing
     is_forced = len(after.taken_from) > len(before.taken_from)
-    former = {source for source, target in before.now.changes(after.now) if source and target and is_forced}
-    return json_reply(homes_of(site.coordinator) | {"taken_from": sorted(former)})
+    return json_reply(homes_of(site.coordinator) | {"taken_from": after.former_homes if is_forced else []})
 
 
 def _edit_of(site: Site, asked: Mapping[str, Any]) -> Callable[[Homes], Homes]:
@@ -65,6 +64,9 @@ def _edit_of(site: Site, asked: Mapping[str, Any]) -> Callable[[Homes], Homes]:
     if "from" in asked:
         if asked["from"] not in {*known, *homing.now.datacenters}:
             raise RefusedError(_WRONG, f"'from' must be {listed(known)}, not {asked['from'][:60]!r}")
+        rules = (*homing.now.rules(), *(homing.following or homing.now).rules())
+        if {asked["from"], home}.isdisjoint([its for _, its in rules]):  # else it may be a repetition
+            raise RefusedError(_WRONG, f"no rule has the home {asked['from']}, so there is nothing to move")
         return lambda homes: homes.moved(asked["from"], home)
     scope: Scope = asked["prefix"].encode() if "prefix" in asked else asked.get("database")
     if isinstance(scope, bytes) and not 0 < len(scope) <= _PREFIX_MAX:

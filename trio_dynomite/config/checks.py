@@ -154,7 +154,7 @@ def check_homes(
         yield ("homes",), why
     for scope, home in rules.rules():
         key = "default" if scope is None else "databases" if isinstance(scope, int) else "prefixes"
-        if cluster.seeds in (None, ListedSeeds(())) and nodes and home not in known:
+        if cluster.seeds is None and nodes and home not in known:
             yield ("homes", key), f"must name {kinds.listed(known)}, not {home!r}"
         if isinstance(scope, int) and scope >= cluster.databases:
             yield ("homes", key), f"names database {scope}, but cluster.databases is {cluster.databases}"
@@ -174,8 +174,14 @@ def lacks_homes(settings: Settings, rules: homes.Homes, datacenters: Collection[
 
 
 def homes_warning(settings: Settings) -> str | None:
-    """Warn if the file lists several datacenters, and no default home."""
+    """Warn if the file lists several datacenters and no default home, or a home in which it lists no node."""
     datacenters = [*dict.fromkeys([node.datacenter for node in settings.nodes])]
+    is_joined = any([node.joins for node in settings.nodes])  # such a file lists only its own node
+    if not is_joined and (unknown := settings.homes.rules.datacenters.difference(datacenters)):
+        return (
+            f"[homes] names {min(unknown)!r}, but no node of this file is in that datacenter. Its keys cannot"
+            " be written unless other nodes are."
+        )
     if not lacks_homes(settings, settings.homes.rules, datacenters):
         return None
     return (

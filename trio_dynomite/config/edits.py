@@ -3,7 +3,7 @@
 from attrs import field, frozen
 
 ACCESS, USERS = "access", "users"
-Value = str | int | list[float]
+Value = str | int | list[float] | dict[str, str]
 
 
 @frozen

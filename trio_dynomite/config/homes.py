@@ -1,4 +1,6 @@
-"""`[homes]`: the datacenters in which keys are written, until the command `home` has changed them."""
+"""`[homes]`: the datacenters in which keys are written.
+
+The section counts while the cluster map has no homes. Afterwards, nodes write the map's into it."""
 
 from collections.abc import Callable, Iterator, Sequence
 from typing import Annotated
@@ -6,6 +8,7 @@ from typing import Annotated
 from attrs import frozen
 
 from trio_dynomite.config import kinds
+from trio_dynomite.config.edits import Edit
 from trio_dynomite.topology import homes
 from trio_dynomite.wording import quoted_value
 
@@ -59,3 +62,12 @@ class Homes:
         for scope, home in scoped:
             rules = rules.with_rule(scope, home)
         return rules
+
+
+def edits_for(rules: homes.Homes) -> list[Edit]:
+    """Return the edits that give a file these rules."""
+    return [
+        Edit("homes.default", rules.default or None),
+        Edit("homes.databases", {str(number): home for number, home in rules.databases} or None),
+        Edit("homes.prefixes", {prefix.decode(): home for prefix, home in rules.prefixes} or None),
+    ]

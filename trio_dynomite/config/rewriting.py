@@ -9,7 +9,7 @@ from typing import Any, TypeGuard
 import tomli
 import tomlkit
 from tomlkit.exceptions import TOMLKitError
-from tomlkit.items import Array
+from tomlkit.items import Array, Item, Table
 
 from trio_dynomite.config.edits import ACCESS, USERS, AnyEdit, UserEdit, Value
 
@@ -46,8 +46,10 @@ def _change(document: dict[str, Any], edit: AnyEdit, text: str) -> bool:
     if edit.value is None:
         if key in table:
             del table[key]
-    elif key in table or (section in document and _block(text.splitlines(), _header(section)) is None):
+    elif isinstance(edit.value, dict) and isinstance(table.get(key), Table):  # it has a header of its own
         table[key] = edit.value
+    elif key in table or (section in document and _block(text.splitlines(), _header(section)) is None):
+        table[key] = _item(edit.value)
     else:
         return False
     return True
@@ -110,7 +112,15 @@ def _insert(text: str, edit: AnyEdit) -> str:
 
 
 def _line(key: str, value: Value | None) -> str:
-    return f"{key} = {tomlkit.item(value).as_string()}\n"
+    return f"{key} = {_item(value).as_string()}\n"
+
+
+def _item(value: Value | None) -> Item:
+    if not isinstance(value, dict):
+        return tomlkit.item(value)
+    table = tomlkit.inline_table()
+    table.update(value)
+    return table
 
 
 def _place_of_key(lines: list[str], section: str, key: str) -> int | None:

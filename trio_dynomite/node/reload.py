@@ -1,4 +1,4 @@
-"""The configuration of a running node: read again at SIGHUP, and written by CONFIG REWRITE."""
+"""The configuration of a running node: read again at SIGHUP, and written by CONFIG REWRITE or for homes."""
 
 from __future__ import annotations
 
@@ -15,6 +15,7 @@ from trio_dynomite.config import Settings
 from trio_dynomite.config.changes import Change
 from trio_dynomite.config.edits import ACCESS, USERS, AnyEdit
 from trio_dynomite.config.file import ConfigFile
+from trio_dynomite.config.homes import edits_for
 from trio_dynomite.errors import ConfigError
 from trio_dynomite.logs import get_logger
 from trio_dynomite.node.process import NodeProcess
@@ -25,6 +26,7 @@ from trio_dynomite.server.answers.config.reload import missing_events, put_in_fo
 from trio_dynomite.server.server import Server
 from trio_dynomite.storage.last_run import boot_id
 from trio_dynomite.topology.changes import MapError
+from trio_dynomite.topology.homes import Homes
 from trio_dynomite.topology.listed import NONE_STAYS, digest_of
 from trio_dynomite.wording import quoted_value
 
@@ -112,6 +114,7 @@ class Reload:
         if self.file is not None:
             node.server.users.file_id = self.file.access_id(boot_id() or socket.gethostname())
             node.server.rewrite = partial(self._rewrite, node, self.file)
+            self._follow_homes(node, self.file)
         self._has_begun.set()
 
     async def now(self) -> None:
@@ -161,6 +164,38 @@ class Reload:
         settings = self.read()
         is_listed = self.name in [node.name for node in settings.nodes]
         return descriptors.fitted(settings.of_node(self.name)) if is_listed else settings
+
+    # Homes
+
+    def _follow_homes(self, node: NodeProcess, file: ConfigFile) -> None:
+        """Write the homes of the cluster map into the file, now and after each change.
+
+        So `check` and `join` see them, and they outlive a cluster that stores no map."""
+        coordinator, routing = node.coordinator, node.coordinator.homes.routing
+        is_writing, failure = False, ""
+
+        def write() -> None:
+            nonlocal is_writing
+            homes = routing.homing.now
+            if routing.homing.number and homes != self.settings.homes.rules and not is_writing:
+                is_writing, done = True, partial(written, homes)
+                node.services.nursery.start_soon(self._write, node, file, edits_for(homes), done)
+
+        def written(homes: Homes, reply: bytes) -> None:
+            nonlocal is_writing, failure
+            is_writing, failure = False, "" if reply == OK else reply[1:].decode().strip().partition(" ")[2]
+            if homes != routing.homing.now:
+                write()
+
+        def why_unsaved() -> str:
+            is_saved = (
+                coordinator.cluster.identity.is_durable or routing.homing.now == self.settings.homes.rules
+            )
+            return "" if is_saved else failure
+
+        node.server.troubles.reasons["homes_unsaved"] = why_unsaved
+        routing.on_change.append(partial(coordinator.turn.soon, write))
+        coordinator.turn.soon(write)
 
     # CONFIG REWRITE
 

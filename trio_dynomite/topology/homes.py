@@ -108,6 +108,12 @@ class Homing(msgspec.Struct, array_like=True, frozen=True):
         home = self.now.of(name)
         return bool(home) and any([former.of(name) not in ("", home) for former in self.taken_from])
 
+    @property
+    def former_homes(self) -> list[str]:
+        """The datacenters whose keys were taken over."""
+        changes = [pair for former in self.taken_from for pair in former.changes(self.now)]
+        return sorted({source for source, target in changes if source and target})
+
     def moving_to(self, homes: Homes) -> Homing:
         """Begin a move, or give the present one another goal. Rules that move no key apply at once."""
         if self.now.changes(homes):

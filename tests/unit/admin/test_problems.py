@@ -188,8 +188,8 @@ def test_node_that_joins_for_minutes_is_a_warning() -> None:
 def test_every_problem_kind_has_its_detail_and_advice_in_whole_sentences(kind: str) -> None:
     trouble = Trouble(kind, NOW - 90_000, ["b1"], "it broke", 2.0)
     (problem,) = find_problems(document(), {"a1": [trouble]}, SETTINGS)
-    named = {"nodes_leaving": "b1", "nodes_left": "b1", "home_unknown": "it broke"}
-    assert kind in ("homes_unchosen", "home_taken") or named.get(kind, "a1") in problem["text"]
+    named = {"nodes_leaving": "b1", "nodes_left": "b1", "home_unknown": "it broke", "home_taken": "it broke"}
+    assert kind == "homes_unchosen" or named.get(kind, "a1") in problem["text"]
     assert problem["detail"].endswith(".")
     assert problem["advice"].endswith(":" if problem["command"] else ".")
 

@@ -1,11 +1,15 @@
 """The rules that give keys a home."""
 
+import tomllib
+
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from trio_dynomite.config import load
 from trio_dynomite.config.checks import homes_warning
+from trio_dynomite.config.homes import edits_for
+from trio_dynomite.config.rewriting import rewritten
 from trio_dynomite.data.databases import name_of
 from trio_dynomite.errors import ConfigError
 from trio_dynomite.topology.homes import Homes
@@ -52,6 +56,26 @@ def loaded(tmp_path):
 def test_a_file_is_warned_of_until_it_has_a_default(loaded):
     assert 'homes.default = "west"' in homes_warning(loaded(""))
     assert homes_warning(loaded('default = "none"')) is None
+
+
+def test_a_misspelt_home_is_warned_of_where_nodes_can_join(loaded):
+    assert "names 'wset'" in homes_warning(
+        loaded('default = "wset"', {"TRIO_DYNOMITE__CLUSTER__SEEDS": "127.0.0.1:7101"})
+    )
+
+
+@pytest.mark.parametrize(
+    "before",
+    ["", "[homes]\n# default = 1\n", '[homes]\nprefixes = { x = "y" }\n', '[homes.prefixes]\nx = "y"\n'],
+)
+@given(rules=RULES)
+def test_rules_can_be_written_into_any_file(before, rules):
+    homes = homes_with([*rules, (b'"a.b":', "west")])
+
+    tree = tomllib.loads(rewritten(f"{before}\n{TWO}", edits_for(homes)))
+
+    assert tree.pop("homes") == {one.setting[6:]: one.value for one in edits_for(homes) if one.value}
+    assert tree == tomllib.loads(TWO)
 
 
 def test_the_environment_can_give_a_table(loaded):

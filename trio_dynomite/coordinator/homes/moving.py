@@ -87,11 +87,11 @@ class HomeMoves:
         if old := sorted([name for name, answer in answers.items() if answer is None]):
             done(f"homes need version 0.4.0 on all nodes: upgrade {', '.join(old)}")
         elif unable := self._without_majority({target for _, target in changes if target}, answers):
-            done(f"a home needs a majority of its replicas, and {unable[0]} has none that answers")
+            done(f"{unable[0]} cannot become a home, since no majority of its replicas answers")
         elif not may_force and lost:
             done(
                 f"a move needs a majority of the replicas in {lost[0]}, which does not answer. If that"
-                " datacenter is lost, add --force"
+                " datacenter is lost, add --force, which gives up the writes that it has not sent"
             )
         elif may_force and (lost or not has_voters):
             self._take_over(homing.taken_over(homes), done, has_voters=has_voters)

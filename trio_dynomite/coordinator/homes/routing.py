@@ -68,9 +68,10 @@ class HomeRouting:
         homes.discard("")
         if len(homes) > 1:
             first, second, *_ = sorted(homes)
+            level = f" (at DC_EACH_SAFE_QUORUM, keys without a home have {otherwise})" if otherwise else ""
             raise CommandError(
-                f"ERR the keys of this request have two home datacenters, {first} and {second}; nothing was"
-                " done. Send a request for each home, or give the keys one home"
+                f"ERR the keys of this request have two home datacenters, {first} and {second}{level};"
+                " nothing was done. Send a request for each home, or give the keys one home"
             )
         return homes.pop() if homes else ""
 

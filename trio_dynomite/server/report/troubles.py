@@ -271,7 +271,7 @@ def _of_homes(server: Server) -> Iterator[Trouble]:
     if homes.obstacle and homes.routing.is_moving:
         yield Trouble("home_move_stuck", reason=homes.obstacle)
     if homing.taken_from:
-        yield Trouble("home_taken")
+        yield Trouble("home_taken", reason=" and ".join(homing.former_homes) or "a home")
 
 
 def _prefix_without_home(coordinator: Coordinator) -> str:

@@ -59,6 +59,9 @@ def put_in_force(server: Server, before: Settings, now: Settings) -> list[tuple[
     for change in changes(before, now):
         if change.setting in _ACCESS:
             why = ""
+        elif change.setting.startswith("homes."):
+            is_same = now.homes.rules == server.coordinator.homes.routing.homing.now
+            why = "" if is_same else "change the homes of a running cluster with the command `home`"
         elif change.setting in _ADMIN:
             _, _, name = change.setting.partition(".")
             admin = evolve(server.settings.admin, **{name: change.now})
