@@ -222,6 +222,28 @@ def test_a_former_home_gives_way_however_late_its_writes(storage, restarts):
     assert "error" not in cluster.admin("a1", "/api/homes", home="dc1")
 
 
+@pytest.mark.parametrize("storage", ["disk", "redis"])
+def test_a_new_home_starts_while_the_former_one_waits_to_give_way(storage):
+    cluster = started(storage=storage)
+    cluster.ask("a1", "RPUSH list a", "SET same v")
+    cluster.wait(0.5)
+    cluster.cut(WEST, EAST)
+    cluster.ask("a1", "RPUSH list unsent", "SET free:key v")
+    cluster.wait(1.5)
+    cluster.admin("x1", "/api/homes", home="dc2", force=True)
+    cluster.ask("x1", "RPUSH list east")
+    cluster.stop(EAST)
+    cluster.heal()
+
+    cluster.start()
+    cluster.wait_settled()
+    settle_homes(cluster)
+    cluster.wait_until(lambda: not cluster.differences(), every_s=0.2)
+
+    assert cluster.ask("a1", "LRANGE list 0 -1", level="DC_ONE") == ["a", "east"]
+    assert cluster.ask("x1", "MGET same free:key", level="DC_ONE") == ["v", "v"]
+
+
 @pytest.mark.parametrize(
     ("fields", "refusal"),
     [

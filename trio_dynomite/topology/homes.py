@@ -109,10 +109,14 @@ class Homing(msgspec.Struct, array_like=True, frozen=True):
         return bool(home) and any([former.of(name) not in ("", home) for former in self.taken_from])
 
     @property
+    def takeovers(self) -> set[tuple[str, str]]:
+        """Each datacenter whose keys were taken over, with the one that has them now."""
+        return {pair for former in self.taken_from for pair in former.changes(self.now) if all(pair)}
+
+    @property
     def former_homes(self) -> list[str]:
-        """The datacenters whose keys were taken over."""
-        changes = [pair for former in self.taken_from for pair in former.changes(self.now)]
-        return sorted({source for source, target in changes if source and target})
+        """The former ones of `takeovers`."""
+        return sorted({source for source, _ in self.takeovers})
 
     def moving_to(self, homes: Homes) -> Homing:
         """Begin a move, or give the present one another goal. Rules that move no key apply at once."""

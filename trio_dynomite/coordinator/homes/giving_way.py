@@ -67,9 +67,7 @@ class GivingWay:
 
     @property
     def _has_suspects(self) -> bool:
-        homing = self.routing.homing
-        changes = [pair for former in homing.taken_from for pair in former.changes(homing.now)]
-        return any([source and target not in ("", self.routing.here) for source, target in changes])
+        return any([target != self.routing.here for _, target in self.routing.homing.takeovers])
 
     def is_suspect(self, name: bytes) -> bool:
         """Whether this node may have writes of a key that do not count."""

@@ -305,18 +305,21 @@ class UncommittedWrites(WriteGate):
         A replica of this datacenter may become primary by it, so it waits for the end of an uncommitted tail.
         That may take long, so other datacenters and a minority go without the keys in doubt, and the page
         names their slots. So does a node that holds only another part of a divided slot, or none of these
-        keys."""
-        if self.is_withheld is not None:
+        keys. The same holds while this node gives way, which needs another datacenter to serve first."""
+        is_near = not self.roster.is_far(peer)
+        if self.is_withheld is not None and is_near:
             self._when_given_way.append(again)
             return
         replica_sets, beside = self._shared(peer), self._beside(peer)
         if tails := self.tails.on(replica_sets):
-            is_near = not self.roster.is_far(peer)
             its_own = self.tails.on([one for one in replica_sets if _may_hold(peer, one)])
             if is_near and its_own and not self.tails.may_be_left_out(its_own):
                 self.tails.when_ended(again)
                 return
-        if keys := {key for tail in tails for key in tail.keys} | self._in_doubt(beside):
+        keys = {key for tail in tails for key in tail.keys} | self._in_doubt(beside)
+        if self.is_withheld is not None:
+            keys.update(filter(self.is_withheld, page.effects[2::FIELDS]))
+        if keys:
             page.effects = selected(page.effects, lambda one: one[2] not in keys)
             page.withheld = tuple(sorted(set(map(self.roster.store.slot_of, keys))))
         self.hold_all(list(dict.fromkeys([*replica_sets, *beside.values()])), send, again)
