@@ -240,7 +240,9 @@ def test_homes_wait_for_the_upgrade_and_the_strongest_level_keeps_working(
 
     with client(cluster["node3"], EACH) as connected:
         assert [connected.rpush(f"list{at}", "a", "b") for at in range(9)] == [2] * 9
-        assert connected.pipeline().lpop("list0").lpop("list1").lpop("list2").execute() == [b"a"] * 3
+        # A pipeline would take another connection, with another level.
+        transaction = ("MULTI", "LPOP list0", "LPOP list1", "LPOP list2", "EXEC")
+        assert [connected.execute_command(*one.split()) for one in transaction][-1] == [b"a"] * 3
         assert connected.blpop(["list0", "list3"]) == (b"list0", b"b")
     refusal = admin_port.request(cluster["node3"], "POST", "/api/homes", json={"home": "dc2"})
     assert refusal.json()["error"].endswith("upgrade node1, node2")

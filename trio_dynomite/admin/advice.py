@@ -430,7 +430,7 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             NOTICE,
             "The keys of {raw_reason} were taken over",
             "Its nodes roll back their unsent writes of these keys when they return.",
-            "This ends when all nodes of the cluster run. Give up lost ones with the command `remove --force`.",
+            "This ends when all nodes of the cluster run. Give up lost ones with `remove --force`.",
         ),
         "hints_unstored": Advice(
             WARNING,
