@@ -244,6 +244,43 @@ def test_a_new_home_starts_while_the_former_one_waits_to_give_way(storage):
     assert cluster.ask("x1", "MGET same free:key", level="DC_ONE") == ["v", "v"]
 
 
+def taken_over_with_unsent_writes():
+    cluster = started(storage="disk", seeds="a1 x1")
+    cluster.ask("a1", "RPUSH list a", "SET kept v")
+    cluster.wait(0.5)
+    cluster.cut(WEST, EAST)
+    cluster.wait(1.5)
+    cluster.admin("x1", "/api/homes", home="dc2", force=True)
+    cluster.ask("x1", "RPUSH list east")
+    cluster.ask("a1", "RPUSH list unsent", "DEL kept", "SET new v")
+    cluster.wait(1.5)
+    return cluster
+
+
+def test_a_former_home_that_was_removed_gives_way_when_it_returns():
+    cluster = taken_over_with_unsent_writes()
+    cluster.kill(WEST)
+    for name in WEST.split():
+        assert "error" not in cluster.admin("x1", "/api/forget", node=name, force=True)
+    cluster.wait_until(lambda: "home_taken" not in cluster.problems("x1"), every_s=1)
+    cluster.wait(3)
+
+    cluster.heal()
+    cluster.start()
+    cluster.wait(10)
+
+    assert cluster.connect("x1").pipeline("LRANGE list 0 -1", "MGET kept new") == [["a", "east"], ["v", None]]
+
+
+def test_a_home_moves_back_only_when_all_its_nodes_have_given_way():
+    cluster = taken_over_with_unsent_writes()
+    cluster.kill("a1")
+    cluster.heal()
+    cluster.wait(4)
+
+    assert "has yet to give way" in cluster.admin("x1", "/api/homes", home="dc1")["error"]
+
+
 @pytest.mark.parametrize(
     ("fields", "refusal"),
     [

@@ -56,7 +56,7 @@ def homes_of(coordinator: Coordinator) -> dict[str, Any]:
         "version": homing.number,
         "rules": sorted(rules, key=lambda rule: (rule["prefix"] is None, rule["database"] is None)),
         "is_moving": routing.is_moving,
-        "is_taken_over": bool(homing.taken_from),
+        "is_taken_over": bool(routing.awaited),
         "each_safe_quorum": routing.level_home or None,
     }
 

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterable, Iterator
 
 import msgspec
 from msgspec.structs import replace
@@ -98,6 +98,8 @@ class Homing(msgspec.Struct, array_like=True, frozen=True):
     """The homes after the move."""
     taken_from: tuple[Homes, ...] = ()
     """The homes before each takeover, until all nodes have given way."""
+    awaited: tuple[str, ...] = ()
+    """Those nodes. One that is removed stays among them, since it may return with its data."""
 
     def is_moving(self, name: bytes) -> bool:
         """Whether a key is getting another home."""
@@ -122,16 +124,19 @@ class Homing(msgspec.Struct, array_like=True, frozen=True):
         """Begin a move, or give the present one another goal. Rules that move no key apply at once."""
         if self.now.changes(homes):
             return replace(self, number=self.number + 1, following=homes)
-        return Homing(homes, self.number + 1, None, self.taken_from)
+        return replace(self, now=homes, number=self.number + 1, following=None)
 
     def moved(self) -> Homing:
         """End the move."""
-        return Homing(self.following or self.now, self.number + 1, None, self.taken_from)
+        return replace(self, now=self.following or self.now, number=self.number + 1, following=None)
 
-    def taken_over(self, homes: Homes) -> Homing:
+    def taken_over(self, homes: Homes, members: Iterable[str]) -> Homing:
         """Change the homes without the former ones."""
-        return Homing(homes, self.number + 1, None, (*self.taken_from, self.now))
+        awaited = tuple(sorted({*self.awaited, *members}))
+        return Homing(homes, self.number + 1, None, (*self.taken_from, self.now), awaited)
 
-    def given_way(self) -> Homing:
-        """End the takeovers."""
-        return replace(self, number=self.number + 1, taken_from=())
+    def given_way(self, members: Collection[str]) -> Homing:
+        """Wait for these nodes no longer. The takeovers end with the last one."""
+        awaited = tuple([name for name in self.awaited if name not in members])
+        taken_from = self.taken_from if awaited else ()
+        return replace(self, number=self.number + 1, taken_from=taken_from, awaited=awaited)

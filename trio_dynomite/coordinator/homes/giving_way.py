@@ -67,7 +67,9 @@ class GivingWay:
 
     @property
     def _has_suspects(self) -> bool:
-        return any([target != self.routing.here for _, target in self.routing.homing.takeovers])
+        homing = self.routing.homing
+        is_awaited = self.roster.node.name in homing.awaited
+        return is_awaited and any([target != self.routing.here for _, target in homing.takeovers])
 
     def is_suspect(self, name: bytes) -> bool:
         """Whether this node may have writes of a key that do not count."""

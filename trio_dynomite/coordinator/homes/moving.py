@@ -94,9 +94,14 @@ class HomeMoves:
                 " datacenter is lost, add --force, which gives up the writes that it has not sent"
             )
         elif may_force and (lost or not has_voters):
-            self._take_over(homing.taken_over(homes), done, has_voters=has_voters)
+            self._take_over(homing.taken_over(homes, self.roster.own.ring.nodes), done, has_voters=has_voters)
         elif homes == (homing.following or homing.now) and homing.number:
             done("")
+        elif not may_force and self._are_awaited({target for _, target in changes}):
+            done(
+                "the new home has yet to give way after a takeover, so its lost writes could return. Start or"
+                " remove the nodes that are down, and try again"
+            )
         elif not has_voters:
             done(
                 "a change of homes needs a majority of the voters, which does not answer. If their datacenter"
@@ -118,6 +123,9 @@ class HomeMoves:
             base = kept_from_planner(self.proposals.updated(self.proposals.current()))
             force(self.roster, self.members, [], replace(base, homing=homing, epoch=base.epoch + _LEAD))
             spread("")
+
+    def _are_awaited(self, datacenters: set[str]) -> bool:
+        return bool(self.routing.awaited) and not datacenters.isdisjoint(self.routing.homing.former_homes)
 
     def _sources(self, changes: Collection[tuple[str, str]]) -> set[str]:
         """Return the datacenters whose writes the new homes need."""
@@ -148,7 +156,7 @@ class HomeMoves:
         self.giving_way.tick()
         self.steps.tick()
         homing = self.routing.homing
-        if (homing.following is None and not homing.taken_from) or not self._leads:
+        if (homing.following is None and not self.routing.awaited) or not self._leads:
             self.obstacle = ""
         elif not self._is_asking and self.roster.turn.mono_s >= self._next_s:
             self._is_asking = True
@@ -172,9 +180,8 @@ class HomeMoves:
             elif steps[1:]:
                 self._lead(homing, steps[1:])
             else:
-                self._propose(
-                    homing, homing.given_way() if homing.following is None else homing.moved(), self._pause
-                )
+                after = homing.given_way(answers) if homing.following is None else homing.moved()
+                self._propose(homing, after, self._pause)
 
         self._ask(steps[0], answered)
 

@@ -44,6 +44,11 @@ class HomeRouting:
         """Whether any key is getting another home."""
         return self.homing.following is not None
 
+    @property
+    def awaited(self) -> list[str]:
+        """The members that have yet to give way after a takeover."""
+        return [name for name in self.homing.awaited if name in self.roster.own.ring.nodes]
+
     def follow(self, homing: Homing) -> None:
         """Take up the homes of a new cluster map, or a new ring."""
         datacenters = self.roster.own.ring.owning_datacenters

@@ -270,7 +270,7 @@ def _of_homes(server: Server) -> Iterator[Trouble]:
         yield Trouble("home_unknown", reason=min(unknown))
     if homes.obstacle and homes.routing.is_moving:
         yield Trouble("home_move_stuck", reason=homes.obstacle)
-    if homing.taken_from:
+    if homes.routing.awaited:
         yield Trouble("home_taken", reason=" and ".join(homing.former_homes) or "a home")
 
 
