@@ -4,13 +4,11 @@ import os
 import socket
 import sys
 from argparse import ArgumentParser, Namespace
-from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from trio_dynomite.cli import _moves, _program
-from trio_dynomite.cli._http import ask
-from trio_dynomite.cli._nodes import settings, targets
+from trio_dynomite.cli._nodes import settings
 from trio_dynomite.cli._ports import FIRST_PORT, are_free
 from trio_dynomite.cli._running import MISUSE, RefusedError
 from trio_dynomite.model import ENGINES
@@ -62,7 +60,7 @@ def run(options: Namespace, place: tuple[str, str], more: dict[str, Any]) -> int
         node["storage"] = engine
     path = Path(options.file).with_name(f"{_checked(name)}.toml")
     _write(path, Path(options.file), seeds, node | _ports(found, port) | more, engine)
-    _warn_without_homes(options, found, place[0])
+    _warn_without_homes(found, place[0])
     again = _program.suggested(options, str(path))
     sys.stderr.write(f"{name} starts, and copies its share. To start it again later:  {again}\n")
     sys.stderr.flush()
@@ -71,16 +69,11 @@ def run(options: Namespace, place: tuple[str, str], more: dict[str, Any]) -> int
     return os.execv(sys.executable, command)
 
 
-def _warn_without_homes(options: Namespace, found: "Settings", datacenter: str) -> None:
+def _warn_without_homes(found: "Settings", datacenter: str) -> None:
     from trio_dynomite.config.checks import lacks_homes
     from trio_dynomite.topology.homes import UNCHOSEN
 
-    if not lacks_homes(found, found.homes.rules, {datacenter, *[node.datacenter for node in found.nodes]}):
-        return
-    rules = []
-    with suppress(RefusedError):  # admin ports often listen only on their own machine
-        rules = ask(targets(options), "/api/homes")[1]["rules"]
-    if not any([rule["prefix"] is None and rule["database"] is None for rule in rules]):
+    if lacks_homes(found, found.homes.rules, {datacenter, *[node.datacenter for node in found.nodes]}):
         sys.stderr.write(
             f"Warning: {UNCHOSEN} Before clients use {datacenter}, choose one with the command `home`"
             " (docs/datacenters.md).\n"

@@ -26,7 +26,6 @@ from trio_dynomite.server.answers.config.reload import missing_events, put_in_fo
 from trio_dynomite.server.server import Server
 from trio_dynomite.storage.last_run import boot_id
 from trio_dynomite.topology.changes import MapError
-from trio_dynomite.topology.homes import Homes
 from trio_dynomite.topology.listed import NONE_STAYS, digest_of
 from trio_dynomite.wording import quoted_value
 
@@ -100,6 +99,9 @@ class Reload:
     """Why the file, or a part of it, was refused the last time."""
     _has_begun: trio.Event = field(factory=trio.Event, init=False)
     """Set by the next run."""
+    _writing_homes: trio.Lock = field(factory=trio.Lock, init=False)
+    _homes_failure: str = field(default="", init=False)
+    """Why they could not be written the last time."""
 
     def __attrs_post_init__(self) -> None:
         self.settings = self.started_with
@@ -172,30 +174,20 @@ class Reload:
 
         So `check` and `join` see them, and they outlive a cluster that stores no map."""
         coordinator, routing = node.coordinator, node.coordinator.homes.routing
-        is_writing, failure = False, ""
 
-        def write() -> None:
-            nonlocal is_writing
-            homes = routing.homing.now
-            if routing.homing.number and homes != self.settings.homes.rules and not is_writing:
-                is_writing, done = True, partial(written, homes)
-                node.services.nursery.start_soon(self._write, node, file, edits_for(homes), done)
-
-        def written(homes: Homes, reply: bytes) -> None:
-            nonlocal is_writing, failure
-            is_writing, failure = False, "" if reply == OK else reply[1:].decode().strip().partition(" ")[2]
-            if homes != routing.homing.now:
-                write()
+        async def write() -> None:
+            async with self._writing_homes:
+                if routing.homing.number and routing.homing.now != self.settings.homes.rules:
+                    self._homes_failure = await self._change(node, file, edits_for(routing.homing.now))
 
         def why_unsaved() -> str:
-            is_saved = (
-                coordinator.cluster.identity.is_durable or routing.homing.now == self.settings.homes.rules
-            )
-            return "" if is_saved else failure
+            is_stored = coordinator.cluster.identity.is_durable
+            return "" if is_stored or routing.homing.now == self.settings.homes.rules else self._homes_failure
 
+        follow = partial(coordinator.turn.soon, lambda: node.services.nursery.start_soon(write))
         node.server.troubles.reasons["homes_unsaved"] = why_unsaved
-        routing.on_change.append(partial(coordinator.turn.soon, write))
-        coordinator.turn.soon(write)
+        routing.on_change.append(follow)
+        follow()
 
     # CONFIG REWRITE
 
@@ -218,8 +210,19 @@ class Reload:
         edits: Sequence[AnyEdit],
         done: Callable[[bytes], None],
     ) -> None:
-        names = list(dict.fromkeys(edit.setting for edit in edits))
-        has_users = any([name.startswith(ACCESS) for name in names])
+        if why := await self._change(node, file, edits):
+            node.hub.turn(lambda: done(_refusal(why)))
+            return
+        first = file.overridden()
+        reply = _reply([first[name] for name in _names(edits) if name in first])
+        if _has_users(edits):  # the reply waits for the other nodes, so that they notice the next edit
+            node.hub.turn(lambda: rewrite.written(node.server, self.settings, lambda: done(reply)))
+        else:
+            node.hub.turn(lambda: done(reply))
+
+    async def _change(self, node: NodeProcess, file: ConfigFile, edits: Sequence[AnyEdit]) -> str:
+        """Edit the file, and take the new values for read. Return why that has failed; "" if it has not."""
+        names, has_users = _names(edits), _has_users(edits)
 
         def why_not(found: Settings) -> str:
             """Afterwards, the file's users count as read. So an edit of them would never take effect."""
@@ -231,20 +234,22 @@ class Reload:
         try:
             now = await trio.to_thread.run_sync(file.change, edits, why_not, abandon_on_cancel=True)
         except ConfigError as mistake:
-            reply = _refusal("; ".join(map(str, mistake.problems)))
+            return "; ".join(map(str, mistake.problems))
         except Exception:  # a mistake of ours, which must not end the node
             log.exception("the configuration cannot be written")
-            reply = _refusal("an internal error, which the node's log describes")
-        else:
-            log.info("configuration written", file=str(file.path), settings=names)
-            read = [*names, *_USERS] if has_users else names
-            self.settings = _with(self.settings, descriptors.fitted(now.of_node(self.name)), read)
-            first = file.overridden()
-            reply = _reply([first[name] for name in names if name in first])
-            if has_users:  # the reply waits for the other nodes, so that they notice the next edit
-                node.hub.turn(lambda: rewrite.written(node.server, self.settings, lambda: done(reply)))
-                return
-        node.hub.turn(lambda: done(reply))
+            return "an internal error, which the node's log describes"
+        log.info("configuration written", file=str(file.path), settings=names)
+        read = [*names, *_USERS] if has_users else names
+        self.settings = _with(self.settings, descriptors.fitted(now.of_node(self.name)), read)
+        return ""
+
+
+def _names(edits: Sequence[AnyEdit]) -> list[str]:
+    return list(dict.fromkeys(edit.setting for edit in edits))
+
+
+def _has_users(edits: Sequence[AnyEdit]) -> bool:
+    return any([edit.setting.startswith(ACCESS) for edit in edits])
 
 
 def _shown(value: object) -> object:

@@ -75,8 +75,7 @@ class Homeward:
             return routing.local
         if routing.is_moving and any(map(routing.homing.is_moving, names)) and self._is_drained:
             raise CommandError(_MOVING)
-        is_everywhere = needs_primary and session.write_level is Level.DC_EACH_SAFE_QUORUM
-        home = routing.home_of(names, session.database, is_everywhere=is_everywhere)
+        home = routing.home_of(names, session.database, session.write_level if needs_primary else None)
         if not (home or writes or session.written_abroad.keys().isdisjoint(names)):
             home = written  # it has written them together with keys that have a home
         if home not in ("", routing.here) and any(
@@ -90,11 +89,8 @@ class Homeward:
         if not self.concern(session):
             return self.routing.local
         names = [name_of(session.database, key) for spec, args in requests for key in spec.keys(args)]
-        is_everywhere = session.write_level is Level.DC_EACH_SAFE_QUORUM
         try:
-            return self.routing.router(
-                self.routing.home_of(names, session.database, is_everywhere=is_everywhere)
-            )
+            return self.routing.router(self.routing.home_of(names, session.database, session.write_level))
         except CommandError:
             return self.routing.local
 
@@ -102,10 +98,9 @@ class Homeward:
         self, session: Paced, commands: list[list[bytes]], may_run: Callable[[CommandSpec, list[bytes]], bool]
     ) -> list[pipelines.Request]:
         """Return the first commands of a pipeline, if they should travel as one transaction."""
-        is_everywhere = session.write_level is Level.DC_EACH_SAFE_QUORUM
 
         def far_home(name: bytes) -> str:
-            home = self.routing.home_of([name], 0, is_everywhere=is_everywhere)
+            home = self.routing.home_of([name], 0, session.write_level)
             return "" if home == self.routing.here else home
 
         home, requests = pipelines.of_one_home(commands, session.database, far_home)
@@ -181,9 +176,9 @@ class Homeward:
             return routing.local
         if any(map(routing.homing.is_moving, names)):
             return None
-        is_everywhere = blocked.spec.write and blocked.write_level is Level.DC_EACH_SAFE_QUORUM
+        level = blocked.write_level if blocked.spec.write else None
         try:
-            return routing.router(routing.home_of(names, 0, is_everywhere=is_everywhere))
+            return routing.router(routing.home_of(names, 0, level))
         except CommandError as refusal:
             blocked.end_with(error(str(refusal)))
             return None

@@ -9,6 +9,7 @@ from attrs import define, field
 
 from trio_dynomite.cluster.replication.batch import nothing_done
 from trio_dynomite.errors import CommandError
+from trio_dynomite.model import Level
 from trio_dynomite.topology.homes import Homes, Homing
 
 if TYPE_CHECKING:
@@ -64,11 +65,11 @@ class HomeRouting:
         for act in self.on_change:
             act()
 
-    def home_of(self, names: Iterable[bytes], database: int, *, is_everywhere: bool) -> str:
+    def home_of(self, names: Iterable[bytes], database: int, level: Level | None) -> str:
         """Return the home of a request; "" if it has none. Raises CommandError if it has two.
 
-        Without keys, it is that of its database. `is_everywhere`: it writes at `DC_EACH_SAFE_QUORUM`."""
-        rules, otherwise = self.homing.now, self.level_home if is_everywhere else ""
+        Without keys, it is that of its database. `level` is that of its writes; None: it only reads."""
+        rules, otherwise = self.homing.now, self.level_home if level is Level.DC_EACH_SAFE_QUORUM else ""
         homes = {rules.of(name) or otherwise for name in names} or {rules.of_database(database) or otherwise}
         homes.discard("")
         if len(homes) > 1:
