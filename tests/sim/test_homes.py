@@ -181,6 +181,34 @@ def test_a_new_home_has_the_writes_that_were_still_on_their_way():
     assert cluster.ask("x1", "RPUSH jobs c") == 3
 
 
+@pytest.mark.parametrize("moves_back", [False, True])
+@pytest.mark.parametrize("delay_s", [0, 0.06, 0.12])
+def test_the_commit_log_of_a_former_home_brings_no_write_back(delay_s, moves_back):
+    cluster, keys = started(storage="disk"), [f"key{number}" for number in range(8)]
+    cluster.cut(WEST, EAST)
+    cluster.wait(1.5)
+    assert cluster.admin("x1", "/api/homes", home="dc2", force=True, **{"from": "dc1"})["taken_from"]
+    assert cluster.ask("y1", *[f"SET {key} east" for key in keys], "INCR count") == 1
+    cluster.wait(1)
+    west = ["MULTI", *[f"SET {key} west" for key in keys], "INCRBY count 10", "SET free:key v", "EXEC"]
+    assert cluster.ask("a1", *west)[-1] == "OK"
+    cluster.wait(delay_s)
+    cluster.kill(WEST)
+    cluster.heal()
+    cluster.start()
+    cluster.wait(0.3)
+    settle_homes(cluster)
+    if moves_back:
+        assert "error" not in cluster.admin("a1", "/api/homes", home="dc1")
+    cluster.wait(10)
+
+    for node in cluster.nodes:
+        found = cluster.connect(node, "DC_ONE").pipeline(
+            *[f"GET {key}" for key in [*keys, "count", "free:key"]]
+        )
+        assert found == [*["east"] * 8, "1", "v"]
+
+
 @pytest.mark.parametrize("storage", ["memory", "disk", "redis"])
 @pytest.mark.parametrize("restarts", [False, True])
 def test_a_former_home_gives_way_however_late_its_writes(storage, restarts):

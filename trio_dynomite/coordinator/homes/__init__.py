@@ -5,7 +5,8 @@ dispatcher for that datacenter, so forwarding, tickets, blocking and key locks n
 effects come back like those of any write in another datacenter. The rules:
 
 1. The client's node chooses the datacenter (`routing.py`, `server/homes.py`). Once the cluster map has homes,
-   a primary also refuses to write a key whose home is elsewhere.
+   a primary also refuses to write a key whose home is elsewhere, even for the commit log
+   (`locks/participant.py`).
 2. A home **moves** in two epochs (`moving.py`). After the first, nodes hold their clients' new requests for
    these keys, and finish the others. The former home then closes, and the new one reads a majority of it. The
    second epoch lets the requests go. So at most one datacenter writes a key, and it has all earlier writes.

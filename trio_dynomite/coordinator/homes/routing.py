@@ -74,9 +74,9 @@ class HomeRouting:
         homes.discard("")
         if len(homes) > 1:
             first, second, *_ = sorted(homes)
-            level = f" (at DC_EACH_SAFE_QUORUM, keys without a home have {otherwise})" if otherwise else ""
+            note = f" (at DC_EACH_SAFE_QUORUM, keys without a home have {otherwise})" if otherwise else ""
             raise CommandError(
-                f"ERR the keys of this request have two home datacenters, {first} and {second}{level};"
+                f"ERR the keys of this request have two home datacenters, {first} and {second}{note};"
                 " nothing was done. Send a request for each home, or give the keys one home"
             )
         return homes.pop() if homes else ""
@@ -104,15 +104,16 @@ class HomeRouting:
                 return nothing_done(f"the home of a key is now {following}")
         return None
 
+    def is_elsewhere(self, name: bytes) -> bool:
+        """Whether a key has its home in another datacenter, and is not coming here."""
+        both = self.homing.now, self.homing.following or self.homing.now
+        return all([homes.of(name) not in ("", self.here) for homes in both])
+
     def why_not_in_script(self, names: Iterable[bytes]) -> str | None:
         """Return why a script that runs here must not use these keys."""
-        for name in names:
-            home, following = self.homing.now.of(name), self.homing.following
-            if home not in ("", self.here) and (
-                following is None or following.of(name) not in ("", self.here)
-            ):
-                return (
-                    f"ERR this script runs in {self.here}, and has used a key whose home is {home}. Pass the"
-                    " key in KEYS, and give all keys of the script one home"
-                )
+        for name in filter(self.is_elsewhere, names):
+            return (
+                f"ERR this script runs in {self.here}, and has used a key whose home is"
+                f" {self.homing.now.of(name)}. Pass the key in KEYS, and give all keys of the script one home"
+            )
         return None

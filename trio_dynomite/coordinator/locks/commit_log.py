@@ -11,9 +11,8 @@ from typing import TYPE_CHECKING
 
 from attrs import define
 
-from trio_dynomite.coordinator.locks.messages import Effect, Outcome, Post, bodies_of
-from trio_dynomite.data.effect import FIELDS
-from trio_dynomite.protocol.frames import decode_body, decode_effects, encode_body
+from trio_dynomite.coordinator.locks.messages import Effect, Outcome, Post, bodies_of, effects_of
+from trio_dynomite.protocol.frames import decode_body, encode_body
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.reads import NOT_READ
 
@@ -27,12 +26,7 @@ _SLACK = 200
 
 def effects_in(elements: Iterable[bytes]) -> list[Effect]:
     """Decode the elements of a commit log."""
-    bodies = [body for element in elements for body in decode_body(element)]
-    return [
-        (origin, effects[at : at + FIELDS])
-        for origin, effects in [decode_effects(memoryview(body)) for body in bodies]
-        for at in range(0, len(effects), FIELDS)
-    ]
+    return effects_of([body for element in elements for body in decode_body(element)])
 
 
 @define(eq=False)

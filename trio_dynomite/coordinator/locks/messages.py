@@ -15,9 +15,10 @@ from trio_dynomite.cluster.links.packed import encode_effects
 from trio_dynomite.cluster.replication.batch import Batch
 from trio_dynomite.coordinator.requests.request import ReplyTo
 from trio_dynomite.data.databases import commit_log_of
-from trio_dynomite.data.effect import Flat
+from trio_dynomite.data.effect import FIELDS, Flat
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.calls import NodeCall
+from trio_dynomite.protocol.frames import decode_effects
 from trio_dynomite.storage.reads import NOT_READ
 
 if TYPE_CHECKING:
@@ -47,6 +48,15 @@ def bodies_of(effects: Iterable[Effect]) -> list[bytes]:
     """Encode effects as in frames, which have one origin each."""
     runs = groupby(effects, itemgetter(0))
     return [encode_effects(origin, [value for _, one in run for value in one]) for origin, run in runs]
+
+
+def effects_of(bodies: Iterable[bytes]) -> list[Effect]:
+    """Decode the result of `bodies_of`."""
+    return [
+        (origin, effects[at : at + FIELDS])
+        for origin, effects in [decode_effects(memoryview(body)) for body in bodies]
+        for at in range(0, len(effects), FIELDS)
+    ]
 
 
 def level_on(replica_set: ReplicaSet) -> Level:

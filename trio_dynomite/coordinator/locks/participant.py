@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 from attrs import define, field
 
 from trio_dynomite.cluster.replication.batch import Batch
-from trio_dynomite.coordinator.locks.messages import may_write
+from trio_dynomite.coordinator.locks.messages import bodies_of, effects_of, may_write
 from trio_dynomite.coordinator.locks.trails import Trails
 from trio_dynomite.coordinator.requests.internal_commands import PROBE
 from trio_dynomite.data.digests import mixed
@@ -41,6 +41,8 @@ class Participant:
     post: Post
     recalls: Recalls
     disk: FullDisk
+    is_elsewhere: Callable[[bytes], bool] | None = None
+    """Whether the cluster map gives a key a home in another datacenter; None: it gives none."""
     trails: Trails = field(init=False)
     _flushes: Counter[ReplicaSet] = field(factory=Counter)
     """For each replica set, the flushes that wait for its keys. It locks none meanwhile."""
@@ -163,11 +165,21 @@ class Participant:
             return
         applied = Applied([], [key for key in call.keys if key not in locks], self.disk.makes_no_room())
         batches = []
-        for body in call.bodies:
+        for body in self._of_this_home(call.bodies):
             origin, effects = replica.store.read_effects(memoryview(body))
             applied.gaps += replica.merge_effects(origin, effects)
             batches.append(Batch(effects, origin=origin))
-        self.post.pass_on(replica_set, batches, lambda failure: answer(None if failure else applied))
+        if batches:
+            self.post.pass_on(replica_set, batches, lambda failure: answer(None if failure else applied))
+        else:
+            answer(applied)
+
+    def _of_this_home(self, bodies: list[bytes]) -> list[bytes]:
+        """Leave out the effects on keys whose home has left: they were merged before a move, or a takeover
+        has overruled them."""
+        if (is_elsewhere := self.is_elsewhere) is None:
+            return bodies
+        return bodies_of([effect for effect in effects_of(bodies) if not is_elsewhere(effect[1][2])])
 
     def _take_back(self, call: UnlockKeys, answer: Reply) -> None:
         replica_set = self._replica_set(call.keys, answer, partial(self._take_back, call, answer))
