@@ -3,7 +3,7 @@
 The command takes the elements as they are now, and encodes them page by page. Later writes do not show.
 
 For that, the native core notes the addresses of the cells, and frees none of them meanwhile. Lists and
-streams share their chunks until a write changes one.
+streams share their chunks until a write changes one. RocksDB keeps the moment for its iterator.
 """
 
 from collections.abc import Callable, Iterator

@@ -160,7 +160,7 @@ class Cells:
 
     @property
     def can_pin(self) -> bool:
-        """Whether it has `pinned_fields`. Only the native core's large bodies do."""
+        """Whether it has `pinned_fields`. Large bodies do, in the native core and on disk."""
         return False
 
     def pinned_fields(self, now_ms: int, limit: int, *, with_times: bool = False) -> Iterator[list[Any]]:
@@ -332,6 +332,23 @@ class PythonCells(Cells):
     def lists_to_draw(self, count: int) -> bool:
         """As in `Cells`."""
         return super().lists_to_draw(count * _DRAW_ON_DISK if self.containers.is_ordered else count)
+
+    @property
+    def can_pin(self) -> bool:
+        """As in `Cells`."""
+        return hasattr(self.cells, "pinned")
+
+    def pinned_fields(self, now_ms: int, limit: int, *, with_times: bool = False) -> Iterator[list[Any]]:
+        """As in `Cells`."""
+        cells: Any = self.cells
+
+        def unexpired(page: list[Element]) -> list[Any]:
+            live = [one for one in page if one[1][VALUE] is not None and not 0 < one[1][EXPIRES] <= now_ms]
+            if with_times:
+                return [(field, text(cell), cell[EXPIRES]) for field, cell in live]
+            return [one for field, cell in live for one in (field, text(cell))]
+
+        return map(unexpired, cells.pinned(limit))
 
     def bury(self, elements: list[bytes], stamp: int) -> list[bytes]:
         """Give tombstones to many elements on disk at once. Return those that need a full merge instead."""

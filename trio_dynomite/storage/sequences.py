@@ -10,13 +10,14 @@ from collections.abc import Iterator, Sequence
 from itertools import islice
 from typing import Any
 
-from trio_dynomite.commands.keyspace import Pages, in_pages
+from trio_dynomite.commands.keyspace import PAGE, Pages, in_pages
 from trio_dynomite.data.effect import PATCH, WHOLE
 from trio_dynomite.data.merge import pack_body
 from trio_dynomite.data.record import COUNTS, EXPIRES, STAMP, VALUE, with_body
 from trio_dynomite.data.sequence import ListBody
 from trio_dynomite.data.stamp import NODE_BITS, TICK, pack
 from trio_dynomite.data.stream import StreamBody
+from trio_dynomite.data.uses import ALL, Ids
 from trio_dynomite.storage.writer import Writer
 
 _EMPTY = ListBody()
@@ -81,6 +82,8 @@ class ListView:
 
     def pages(self, start: int, stop: int) -> Pages:
         """Return the same in pages."""
+        if hasattr(items := self._body.items, "pinned"):
+            return stop - start, items.pinned(start, stop, PAGE)
         return in_pages(self.slice(start, stop))
 
     def find(self, element: bytes, most: int, *, backwards: bool = False, within: int = 0) -> list[int]:
@@ -155,6 +158,9 @@ class StreamView:
         """Return the first entries with the ids start..end."""
         assert self.body is not None
         entries = self.body.entries
+        if hasattr(entries, "pinned"):
+            pages: Pages = entries.pinned(Ids(start, end, most or ALL, reverse), PAGE)
+            return pages
         ids = islice(entries.irange(start, end, (True, True), reverse), most)
         return in_pages([(entry_id, entries.get(entry_id)) for entry_id in ids])
 

@@ -288,7 +288,7 @@ class Store(Listing):
         return False
 
     def is_wary(self) -> bool:
-        """Whether reads have waited for a disk lately. If not, `when_here` reads no ranges ahead."""
+        """Whether `when_here` may have anything to prepare for a walk through elements."""
         return False
 
     def refusal(self, keys: Iterable[bytes]) -> str | None:

@@ -367,7 +367,10 @@ class SetView(CellsView):
 
     def pages(self) -> Pages:
         """Every member."""
-        return in_pages([*self._body.elements()])
+        if not hasattr(cells := self._body.cells, "pinned"):
+            return in_pages([*self._body.elements()])
+        pages = cells.pinned(PAGE)
+        return len(self), ([member for member, cell in page if cell[VALUE] is not None] for page in pages)
 
     def add(self, members: Sequence[bytes]) -> int:
         """Add members; how many are new."""
@@ -456,7 +459,10 @@ class SortedSetView(CellsView):
 
     def pages(self, start: int, stop: int, *, reverse: bool = False) -> Pages:
         """The same in pages."""
-        return in_pages(self.slice(start, stop, reverse=reverse))
+        if start >= stop or not hasattr(scores := self._body.scores(), "pinned"):
+            return in_pages(self.slice(start, stop, reverse=reverse))
+        pages = scores.pinned(start, stop, reverse, PAGE)
+        return stop - start, ([(member, score) for score, member in page] for page in pages)
 
     def random(self, count: int, *, distinct: bool) -> list[Scored]:
         """Members by chance."""

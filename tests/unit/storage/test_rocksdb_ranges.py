@@ -58,7 +58,10 @@ def test_long_rocksdb_scan_reads_many_blocks_per_system_call(store: RocksStore) 
 
 
 def test_key_listing_has_no_block_cache_misses_after_read_ahead(store: RocksStore) -> None:
-    assert Ranges(store.disk).when_read([ALL], pytest.fail, Pace(waits=False))
+    ranges, pace = Ranges(store.disk), Pace(waits=False)
+    assert not ranges.when_read([ALL], pytest.fail, pace), "a megabyte is too much for a turn"
+    while not [*ranges.go_on(pace)]:
+        pass
     before = counted(store, MISSES)
 
     slots = store.filled(range(SLOTS))

@@ -7,6 +7,7 @@ import pytest
 from tests.engines import rocks_store
 from tests.rocks import counted, faults, keyspace
 from trio_dynomite.commands.table import lookup
+from trio_dynomite.errors import CommandError
 from trio_dynomite.storage.memory import MemoryStore
 from trio_dynomite.storage.undo import Undo
 from trio_dynomite.topology.partitioner import redis_slot
@@ -36,7 +37,7 @@ READ = {
     "set": ["SCARD k", f"SMISMEMBER k {SOME}", "SADD k e8"],
     "hash": ["HLEN k", f"HMGET k {SOME}", f"HTTL k FIELDS 50 {names(range(50))}"],
     "list": ["LPUSH k x", "RPUSH k y", "LRANGE k 0 -1"],
-    "stream": ["XLEN k", "XADD k 9999 f v", "XRANGE k - +"],
+    "stream": ["XLEN k", "XSETID k 7", "XADD k 8 f v", "XADD k 9999 f v", "XDEL k 20", "XRANGE k - +"],
 }
 REMOVALS = [
     ("zset", "ZREMRANGEBYSCORE k 1 300"),
@@ -48,13 +49,22 @@ REMOVALS = [
     ("list", "LPOP k 700"),
     ("list", "RPOP k 700"),
     ("list", "RPOP k 9000"),
+    ("list", "LTRIM k 1100 -1"),
+    ("list", "LTRIM k 5 20"),
     ("stream", "XTRIM k MAXLEN 10"),
     ("stream", "XTRIM k MAXLEN 0"),
 ]
 
 
 def run(ks, commands):
-    return [lookup(args).handler(ks, args) for args in [command.encode().split() for command in commands]]
+    return [reply_to(ks, command.encode().split()) for command in commands]
+
+
+def reply_to(ks, args):
+    try:
+        return lookup(args).handler(ks, args)
+    except CommandError as error:
+        return str(error)
 
 
 @pytest.mark.parametrize("state", ["committed", "pending", "undone"])
@@ -79,7 +89,7 @@ def test_a_large_removal_on_disk_equals_that_in_memory(kind, removal, state):
     assert not faults(disk)
 
 
-@pytest.mark.parametrize(("kind", "removal"), [REMOVALS[0], REMOVALS[6], REMOVALS[9]])
+@pytest.mark.parametrize(("kind", "removal"), [REMOVALS[0], REMOVALS[6], REMOVALS[11]])
 def test_a_large_range_is_read_in_a_row(kind, removal):
     ks = keyspace(store := rocks_store(redis_slot))
     run(ks, FILL[kind])
@@ -89,3 +99,15 @@ def test_a_large_range_is_read_in_a_row(kind, removal):
     run(ks, [removal])
 
     assert counted(store, ("rocksdb.number.keys.read",)) - before < 10
+
+
+def test_trimming_a_long_list_writes_a_few_keys():
+    ks = keyspace(store := rocks_store(redis_slot))
+    run(ks, FILL["list"])
+    store.commit()
+    before = store.disk.sequence
+
+    run(ks, ["LTRIM k 1400 -1"])
+    store.commit()
+
+    assert store.disk.sequence - before < 10

@@ -34,6 +34,7 @@ from trio_dynomite.storage.codec import signed, signed_in
 from trio_dynomite.storage.rocksdb.cells import DiskCells
 from trio_dynomite.storage.rocksdb.containers import SMALL_AT, DiskContainers
 from trio_dynomite.storage.rocksdb.disk import Disk, Range
+from trio_dynomite.storage.rocksdb.order import DiskOrder
 from trio_dynomite.storage.rocksdb.packed_cells import KINDS
 
 _STREAM = "stream"
@@ -151,6 +152,12 @@ def is_walk(body: Any, use: Use) -> bool:
     if isinstance(use, Span) and body.kind == LIST:
         return bool(body.items.ranges_of(use))
     return not isinstance(use, (list, Pop))
+
+
+def counting(body: Any, use: Use) -> Iterable[Range]:
+    """Count the ranks of a long sorted set, if a use needs them. Iterate over what that reads."""
+    scores = getattr(body, "_scores", None)
+    return scores.counting() if isinstance(scores, DiskOrder) and scores.must_count(use) else ()
 
 
 def ranges_of(body: Any, use: Use, draw: Draw | None) -> Iterable[Range]:

@@ -17,6 +17,7 @@ from trio_dynomite.data.record import VALUE, Record
 from trio_dynomite.data.uses import ALL, Places
 from trio_dynomite.storage.codec import decode_cell, decode_record, encode_cell, encode_record
 from trio_dynomite.storage.rocksdb.disk import FIRST_CHUNK, Area, Pair, Range
+from trio_dynomite.storage.rocksdb.pinned import Pinned
 from trio_dynomite.storage.rocksdb.recent import UNKNOWN
 from trio_dynomite.storage.rocksdb.sparse import SIZE_MIN, SPARSE
 
@@ -120,6 +121,12 @@ class DiskCells:
             return self._find_live()
         at = len(self._prefix) + _PLACE_BYTES
         return [[(key[at:], live[key]) for key in sorted(live)]]
+
+    def pinned(self, page: int) -> Iterator[list[tuple[bytes, Record]]]:
+        """Like `items`, in pages that show no later write."""
+        at = len(self._prefix) + _PLACE_BYTES
+        pages = Pinned(self._written(), Range(self._prefix, self._area.upper, self.size), page)
+        return ([(key[at:], decode_record(data)) for key, data in pairs] for pairs in pages)
 
     def _portions(self) -> Iterator[list[tuple[bytes, CompactCell]]]:
         at = len(self._prefix) + _PLACE_BYTES

@@ -5,10 +5,10 @@ collected there, and `commit` writes all of them as one batch. So a killed proce
 end, never half a record. After a power loss, only what was synced is certain (`syncing.py`); syncing here
 would block the node.
 
-Traps of rocksdict 0.3.29: an iterator keeps the database locked after `close`, so only that of `read_ahead`
-outlives a call; `set_iterate_lower_bound` sets the upper bound; each `delete_range` makes the next read sort
-all of them again, so it is used for large ranges only; `items` ends at a damaged block as if nothing
-followed.
+Traps of rocksdict 0.3.29: an iterator keeps the database locked after `close`, so only those of `read_ahead`
+and `pinned.py` outlive a call; `set_iterate_lower_bound` sets the upper bound; each `delete_range` makes the
+next read sort all of them again, so it is used for large ranges only; `items` ends at a damaged block as if
+nothing followed.
 """
 
 from collections.abc import Callable, Generator, Iterable, Iterator, Mapping
@@ -16,6 +16,7 @@ from contextlib import contextmanager, suppress
 from itertools import chain, islice
 from math import inf
 from typing import Any, NamedTuple
+from weakref import WeakSet
 
 from rocksdict import ReadOptions, WriteBatch
 from sortedcontainers import SortedList
@@ -60,13 +61,13 @@ class Range(NamedTuple):
     reverse: bool = False
 
 
-def _options(upper: bytes, limit: int) -> ReadOptions:
+def options(upper: bytes, limit: int) -> ReadOptions:
     """Return the options for reading so many keys. The caller must keep `upper` while it iterates."""
-    options = ReadOptions()
-    options.set_iterate_upper_bound(upper)
+    chosen = ReadOptions()
+    chosen.set_iterate_upper_bound(upper)
     if limit * _ENTRY_BYTES > BLOCK_BYTES:
-        options.set_readahead_size(min(limit * _ENTRY_BYTES, _READ_MAX))
-    return options
+        chosen.set_readahead_size(min(limit * _ENTRY_BYTES, _READ_MAX))
+    return chosen
 
 
 class Disk:
@@ -85,6 +86,10 @@ class Disk:
         """Large deleted ranges, whose disk space is freed by compacting them (`tidying.py`)."""
         self.users = 0
         """Threads and iterators that use the database: it must not be closed."""
+        self.pins: WeakSet[Any] = WeakSet()
+        """The long replies that still read from it (`pinned.py`)."""
+        self.has_long_order = False
+        """Whether an order was used whose ranks take many turns to count (`order.py`)."""
         self.is_paused = False
         """Whether writers should wait for a backup, whose thread sets this."""
         self.error: str | None = None
@@ -176,6 +181,8 @@ class Disk:
         batch = WriteBatch(raw_mode=True)
         put = batch.put
         for area in self.written.values():
+            for lower, upper in area.cuts:
+                batch.delete_range(lower, upper)
             for key, value in area.pending.items():
                 if value is None:
                     del batch[key]
@@ -199,14 +206,14 @@ class Disk:
         self.gone.clear()
 
     def _committed(self, lower: bytes, upper: bytes) -> Iterator[Pair]:
-        pairs: Iterator[Pair] = self.database.items(from_key=lower, read_opt=_options(upper, CHUNK_MAX))
+        pairs: Iterator[Pair] = self.database.items(from_key=lower, read_opt=options(upper, CHUNK_MAX))
         return pairs
 
     def pairs(self, lower: bytes, upper: bytes, limit: int, *, reverse: bool = False) -> list[Pair]:
         """Return up to `limit` committed pairs from one end of a range. Raises UnreadableError."""
         self.before_read()
         pairs: list[Pair]
-        cursor, pairs = self.database.iter(_options(upper, limit if self.may_be_slow() else 0)), []
+        cursor, pairs = self.database.iter(options(upper, limit if self.may_be_slow() else 0)), []
         try:
             if reverse:
                 cursor.seek_to_last()
@@ -233,7 +240,7 @@ class Disk:
         """Bring up to `room` bytes of ranges into RocksDB's cache. Yield wherever it may have waited."""
         with self.held() as database, suppress(Exception):  # their user reads again, and gets the error
             for lower, upper, limit, reverse in ranges:
-                pairs = database.items(reverse, None if reverse else lower, _options(upper, limit))
+                pairs = database.items(reverse, None if reverse else lower, options(upper, limit))
                 pause_at = room
                 for key, value in islice(pairs, limit):
                     room -= len(key) + len(value)
@@ -306,6 +313,8 @@ class Disk:
 
     def close(self) -> None:
         """Commit, sync and close the database."""
+        for pin in self.pins:
+            pin.close()
         self.commit()
         if self.error is None:
             self.database.flush_wal(True)
@@ -332,13 +341,15 @@ def prefix_of(key: bytes) -> bytes:
 class Area:
     """The keys that begin with one prefix, in order."""
 
-    __slots__ = ("_order", "disk", "pending", "prefix")
+    __slots__ = ("_order", "cuts", "disk", "pending", "prefix")
 
     def __init__(self, disk: Disk, prefix: bytes) -> None:
         self.disk = disk
         self.prefix = prefix
         self.pending: dict[bytes, bytes | None] = {}
         """The changes since the last commit; None: deleted."""
+        self.cuts: tuple[tuple[bytes, bytes], ...] = ()
+        """The ranges that were deleted before those changes."""
         self._order: SortedList[bytes] | None = None
         """The pending keys in order, after a walk over many of them."""
 
@@ -350,7 +361,11 @@ class Area:
     def get(self, key: bytes) -> bytes | None:
         """Return the value of `key`. Raises UnreadableError."""
         value = self.pending.get(key, _UNKNOWN) if self.pending else _UNKNOWN
-        if value is not _UNKNOWN or (value := self.disk.at_hand.get(key, _UNKNOWN)) is not _UNKNOWN:
+        if value is not _UNKNOWN:
+            return value
+        if self.cuts and self.is_cut(key):
+            return None
+        if (value := self.disk.at_hand.get(key, _UNKNOWN)) is not _UNKNOWN:
             return value
         self.disk.before_read()
         get = self.disk.database.get
@@ -390,10 +405,24 @@ class Area:
                 self._order.update(pairs.keys() - self.pending.keys())
             self.pending.update(pairs)
 
+    def cut(self, lower: bytes, upper: bytes, size: int, keys: Iterable[bytes]) -> None:
+        """Delete a range that has `size` keys, which are read only if they are few."""
+        if size < _RANGE_FROM:
+            self.put_all(dict.fromkeys(keys))
+            return
+        self.disk.written[self.prefix] = self
+        self.cuts += ((lower, upper),)
+        self.pending = {key: value for key, value in self.pending.items() if not lower <= key < upper}
+        self._order = None
+
+    def is_cut(self, key: bytes) -> bool:
+        """Whether the committed value of `key` is in such a range."""
+        return any([lower <= key < upper for lower, upper in self.cuts])
+
     def committed(self) -> None:
         """Clear the pending changes."""
         self.pending.clear()
-        self._order = None
+        self.cuts, self._order = (), None
 
     def walk(
         self,
@@ -420,7 +449,7 @@ class Area:
         lower, upper = max(lower, self.prefix), self.upper if upper is None else min(upper, self.upper)
         limit = min(first, CHUNK_MAX)
         while pairs := self._chunk(lower, upper, limit, reverse):
-            is_last = len(pairs) < limit and not self.pending
+            is_last = len(pairs) < limit and not (self.pending or self.cuts)
             yield pairs
             if is_last:
                 return
@@ -436,7 +465,7 @@ class Area:
         while True:
             stored = self.disk.pairs(lower, upper, limit, reverse=reverse)
             near = self._near(lower, upper, limit, reverse) if self.pending else []
-            if not near:
+            if not (near or self.cuts):
                 return stored
             # A source that gave `limit` keys may have more, so only keys up to its last one can be merged.
             ends = [stored[-1][0]] if len(stored) == limit else []
@@ -466,6 +495,7 @@ class Area:
         self, stored: list[Pair], near: list[bytes], lower: bytes, upper: bytes, reverse: bool
     ) -> list[Pair]:
         merged: dict[bytes, bytes | None] = dict(stored)
+        merged.update([(key, None) for key in merged if self.is_cut(key)] if self.cuts else ())
         merged.update([(key, self.pending[key]) for key in near])
         found = [(key, value) for key, value in merged.items() if value is not None and lower <= key < upper]
         return sorted(found, reverse=reverse)

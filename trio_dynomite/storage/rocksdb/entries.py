@@ -7,12 +7,14 @@ would step over the deleted keys in every read.
 """
 
 from collections.abc import Iterator
+from itertools import islice
 
 import msgspec
 
 from trio_dynomite.data.entry_id import decode, encode
 from trio_dynomite.data.uses import Ids
 from trio_dynomite.storage.rocksdb.disk import FIRST_CHUNK, GROWTH, Area, Range
+from trio_dynomite.storage.rocksdb.pinned import Pinned
 
 _pack = msgspec.msgpack.Encoder().encode
 _unpack = msgspec.msgpack.Decoder(tuple[bytes, ...]).decode
@@ -78,10 +80,20 @@ class DiskEntries:
     def trim(self, last_id: int) -> int:
         """Remove the entries up to and with an id; how many."""
         keys = [key for key, _ in self._area.walk(self._low, self._edge(last_id + 1))]
-        self._area.put_all(dict.fromkeys(keys))
+        if keys:
+            self._low = keys[-1] + b"\0"
+            self._area.cut(keys[0], self._low, len(keys), keys)
         self.size -= len(keys)
-        self._low = keys[-1] if keys else self._low
         return len(keys)
+
+    def pinned(self, use: Ids, page: int) -> tuple[int, Iterator[list[tuple[int, tuple[bytes, ...]]]]]:
+        """Return the number of these entries, and ids and fields in pages that show no later write."""
+        lower, upper, count = max(self._edge(use.first), self._low), self._edge(use.last + 1), self.size
+        if lower > self._low or upper < self._upper:
+            count = sum(1 for _ in islice(self._area.walk(lower, upper, reverse=use.reverse), use.number))
+        part = Range(lower, upper, min(count, use.number), use.reverse)
+        pages = Pinned(self._area, part, page)
+        return part.limit, ([(self._id(key), _unpack(data)) for key, data in pairs] for pairs in pages)
 
     def peekitem(self, index: int) -> tuple[int, tuple[bytes, ...]]:
         """Return the first (0) or last (-1) id with its fields."""

@@ -15,14 +15,14 @@ the files in memory, and shrink to a few names on a slow disk.
 from collections.abc import Callable, Collection, Iterable
 from contextlib import suppress
 from functools import partial
-from itertools import chain, repeat
+from itertools import chain, repeat, starmap
 from typing import Any, Protocol
 
 from attrs import define, field
 
 from trio_dynomite.data.cells import Draw
 from trio_dynomite.data.uses import Guess, Use
-from trio_dynomite.storage.rocksdb.bodies import entries_of, is_walk, ranges_of
+from trio_dynomite.storage.rocksdb.bodies import counting, entries_of, is_walk, ranges_of
 from trio_dynomite.storage.rocksdb.cache import Cache
 from trio_dynomite.storage.rocksdb.containers import is_cell
 from trio_dynomite.storage.rocksdb.disk import Area, Disk, Range
@@ -164,11 +164,13 @@ class Fetcher:
         """Return the single keys for these uses, and give `waiter` their ranges."""
         if not used:
             return []
+        steps = [*filter(None, starmap(counting, used))] if self.disk.has_long_order else []
         if not self.wary:
             used = [(body, use) for body, use in used if not isinstance(use, Guess)]
         elif walks := [one for one in used if is_walk(*one)]:
             self.wary = max(self.wary - len(walks), 0)
-            waiter.ranges = chain(*[ranges_of(*walk, self.draw) for walk in walks])
+            steps.append(part for walk in walks for part in ranges_of(*walk, self.draw))
+        waiter.ranges = chain(*steps) if steps else None
         return [entry for one in used for entry in entries_of(*one)]
 
     def _has_ranges(self, waiter: _Waiter) -> bool:

@@ -3,9 +3,9 @@
     prefix, number (8 bytes, sortable), element → empty, or "-" for a score of minus zero
 
 Adding and removing a value write one key. For ranks, the keys are cut into **blocks**. Memory has the first
-key and the size of each block. The blocks are made by reading all keys once, when a command first needs a
-rank or a value far from both ends. Each write then keeps them exact. A rank costs the sum of some sizes and
-the reading of one block.
+key and the size of each block. The blocks are made by **counting** all keys once, when a command first needs
+a rank or a value far from both ends. A long order is counted in many turns, while the command waits. Each
+write keeps the blocks exact. A rank costs the sum of some sizes and the reading of one block.
 
 `_low` and `_high` are bounds of the keys. A queue leaves deleted keys at its end, and without these bounds
 RocksDB would step over them in every read.
@@ -17,15 +17,20 @@ from itertools import accumulate, islice
 from math import copysign
 from typing import Any
 
-from trio_dynomite.data.uses import Scores, Span
+from trio_dynomite.data.uses import Guess, Scores, Span, Use
 from trio_dynomite.storage.rocksdb.disk import Area, Pair, Range
+from trio_dynomite.storage.rocksdb.pinned import Pinned
 
 _BLOCK_MAX = 256
 _NEAR = 4096
 """Values this near to an end are found from there, while there are no blocks."""
+_LONG, _STEP = 4 * _NEAR, 256
+"""An order with more values is counted in turns, so many at a time."""
 _NUMBER_BYTES = 8
 _FRONT_BYTES = 24
 _MINUS = b"-"
+_BEYOND = b"\xff"
+"""Above the keys of all bodies."""
 
 Value = tuple[Any, bytes]
 """A score or expiry time, and its element."""
@@ -39,7 +44,7 @@ class DiskOrder:
     """Implements `containers.Order` for scores or expiry times on disk."""
 
     __slots__ = (
-        *("_decode", "_area", "_encode", "_first", "_firsts"),
+        *("_decode", "_area", "_counted_to", "_encode", "_first", "_firsts"),
         *("_high", "_low", "_prefix", "_sizes", "front", "size"),
     )
 
@@ -62,8 +67,11 @@ class DiskOrder:
         """There are no values below this. It is stored in the record's header, so that reading a queue does
         not step over its deleted keys."""
         self._firsts: list[bytes] = []
-        """A lower bound for each block's keys; empty: there are no blocks."""
+        """A lower bound for each block's keys."""
         self._sizes: list[int] = []
+        self._counted_to = b""
+        """The blocks have the keys below this."""
+        self._note_size()
 
     def __len__(self) -> int:
         return self.size
@@ -86,6 +94,7 @@ class DiskOrder:
         pairs = {self._key(value): b"" if value[0] else _mark(value[0]) for value in values}
         self._area.put_all(pairs)
         self.size += len(pairs)
+        self._note_size()
 
     def add(self, value: Value) -> None:
         """Add a value."""
@@ -102,8 +111,10 @@ class DiskOrder:
             self._high = key + b"\0"
         if self._first is not None and value < self._first:
             self._first = value
-        if self._firsts:
+        if key < self._counted_to:
             self._count_in(key)
+        else:
+            self._note_size()
 
     def remove(self, value: Value) -> None:
         """Remove an existing value."""
@@ -113,7 +124,7 @@ class DiskOrder:
         if value == self._first:
             self._first, self._low = None, key
             self.front = self._front(key)
-        if self._firsts:
+        if key < self._counted_to:
             self._count_out(key)
 
     def remove_all(self, values: list[Value]) -> None:
@@ -122,8 +133,9 @@ class DiskOrder:
         self._area.put_all(dict.fromkeys(keys))
         self.size -= len(keys)
         self._first = None
-        for key in keys if self._firsts else ():
-            self._count_out(key)
+        for key in keys:
+            if key < self._counted_to:
+                self._count_out(key)
 
     def bisect_left(self, value: Value) -> int:
         """Return how many values are lower."""
@@ -142,7 +154,7 @@ class DiskOrder:
         start, stop = max(start, 0), min(stop, self.size)
         if start >= stop:
             return iter(())
-        near = _BLOCK_MAX if self._firsts else _NEAR
+        near = _BLOCK_MAX if self._is_counted else _NEAR
         if start <= near:
             pairs = list(islice(self._area.walk(self._low, self._high, first=stop), stop))
             self._low = pairs[0][0]
@@ -157,23 +169,28 @@ class DiskOrder:
             found = self._values(self._from_block(start, stop))
         return iter(found[::-1] if reverse else found)
 
+    def pinned(self, start: int, stop: int, reverse: bool, page: int) -> Iterator[list[Value]]:
+        """Return the existing values start..stop-1 in pages that show no later write."""
+        part = Range(self._key(self[start]), self._key(self[stop - 1]) + b"\0", stop - start, reverse)
+        return map(self._values, Pinned(self._area, part, page))
+
     def ranges_of(self, use: Span | Scores) -> list[Range]:
         """Return about what `bisect_left` and `islice` would read."""
         low, high, size = self._low, self._high, self.size
         if isinstance(use, Scores):
             lower, upper = self._key((use.low, b"")), self._key((use.high, b""))
             inner = [key for key in (lower, upper) if low < key < high]
-            if inner and not self._firsts:
+            if inner and not self._is_counted:
                 return [Range(low, high, size)]
             ranked = [Range(self._block_of(key), key, _BLOCK_MAX) for key in inner]
             first = self._block_of(lower) if lower in inner else low
             return [*ranked, Range(first, upper, _BLOCK_MAX + use.number)] if use.number else ranked
-        span, near = use.within(size), _BLOCK_MAX if self._firsts else _NEAR
+        span, near = use.within(size), _BLOCK_MAX if self._is_counted else _NEAR
         if span.start <= near or not span:
             return [Range(low, high, span.stop)] if span else []
         if size - span.start <= near:
             return [Range(low, high, size - span.start, reverse=True)]
-        if not self._firsts:
+        if not self._is_counted:
             return [Range(low, high, size)]
         block, before = self._block_at(span.start)
         return [Range(self._firsts[block], high, span.stop - before)]
@@ -201,14 +218,43 @@ class DiskOrder:
 
     # Blocks
 
+    @property
+    def _is_counted(self) -> bool:
+        return self._counted_to is _BEYOND
+
+    def _note_size(self) -> None:
+        if self.size > _LONG:
+            self._area.disk.has_long_order = True
+
+    def must_count(self, use: Use) -> bool:
+        """Whether a use may need ranks, and counting them takes too long for one turn."""
+        if self._is_counted or self.size <= _LONG:
+            return False
+        if isinstance(use, Span):
+            span = use.within(self.size)
+            return any([_NEAR < rank < self.size - _NEAR for rank in (span.start, span.stop)])
+        return isinstance(use, Guess | Scores)
+
+    def counting(self) -> Iterator[Range]:
+        """Count in steps. Yield where each begins."""
+        while not self._is_counted:
+            yield Range(max(self._counted_to, self._low), self._high, 1)
+            self._count_on()
+
     def _make_blocks(self) -> None:
-        if self._firsts:
+        while not self._is_counted:
+            self._count_on()
+
+    def _count_on(self) -> None:
+        """Make the next blocks."""
+        if self._is_counted:
             return
-        pairs = self._area.walk(self._low, self._high)
-        while block := list(islice(pairs, _BLOCK_MAX // 2)):
-            self._firsts.append(block[0][0])
-            self._sizes.append(len(block))
+        lower, size = max(self._counted_to, self._low), _BLOCK_MAX // 2
+        keys = [key for key, _ in islice(self._area.walk(lower, self._high, first=_STEP), _STEP)]
+        self._firsts += keys[::size]
+        self._sizes += [min(size, len(keys) - at) for at in range(0, len(keys), size)]
         self._firsts[:1], self._sizes[:1] = [self._prefix], self._sizes[:1] or [0]
+        self._counted_to = keys[-1] + b"\0" if len(keys) == _STEP else _BEYOND
 
     def _from_block(self, start: int, stop: int) -> list[Pair]:
         self._make_blocks()
@@ -230,7 +276,7 @@ class DiskOrder:
         block = bisect_right(firsts, key) - 1
         sizes[block] += 1
         if sizes[block] > _BLOCK_MAX:
-            upper = firsts[block + 1] if block + 1 < len(firsts) else self._high
+            upper = firsts[block + 1] if block + 1 < len(firsts) else self._counted_to
             keys = self._keys(firsts[block], upper)
             half = len(keys) // 2
             firsts.insert(block + 1, keys[half])

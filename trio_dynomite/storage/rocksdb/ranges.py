@@ -1,8 +1,8 @@
 """Read ranges of keys ahead, a little in each turn, so that their user finds them in RocksDB's cache.
 
 A thread cannot do that: rocksdict's iterators keep Python's lock while they wait for the disk. So a turn
-reads until it has waited, and leaves the rest to later turns, in which other clients are served too. What is
-in memory already is passed without delay. The values are dropped, so writes meanwhile cannot outdate them.
+reads until it has waited, and leaves the rest to later turns, in which other clients are served too. The
+values are dropped, so writes meanwhile cannot outdate them.
 """
 
 from collections import deque
@@ -15,6 +15,8 @@ from trio_dynomite.storage.rocksdb.disk import Disk, Range
 
 _AT_A_TIME = 4
 """So many users take turns, and share RocksDB's cache. More would displace each other's blocks."""
+_STEPS_MAX = 32
+"""Of one user in a turn. They take some milliseconds even without a wait."""
 
 Steps = Generator[None, None, None]
 
@@ -72,5 +74,5 @@ class Ranges:
 
 
 def _is_done(steps: Steps, pace: Pace) -> bool:
-    """Take steps until the turn has waited. Return whether none is left."""
-    return not any(pace.has_waited() for _ in steps)
+    """Take steps until the turn has waited, or has taken many. Return whether none is left."""
+    return not any(taken >= _STEPS_MAX or pace.has_waited() for taken, _ in enumerate(steps))

@@ -7,12 +7,12 @@ adding at an end writes one key, an index is found directly, and an insertion mo
 """
 
 from collections.abc import Iterable, Iterator
-from itertools import chain
 
 from trio_dynomite.data.sequence import are_removed_singly
 from trio_dynomite.data.uses import Pop, Search, Span
 from trio_dynomite.storage.rocksdb.disk import CHUNK_MAX, FIRST_CHUNK, GROWTH, Area, Range
 from trio_dynomite.storage.rocksdb.opening import BLOCK_BYTES
+from trio_dynomite.storage.rocksdb.pinned import Pinned
 
 _MIDDLE = 1 << 62
 _AWAY = 1 << 24
@@ -138,6 +138,11 @@ class DiskSequence:
         self._stride = 1 + _NEAR_BYTES // (_KEY_BYTES + max(map(len, elements), default=_NEAR_BYTES))
         return elements
 
+    def pinned(self, start: int, stop: int, page: int) -> Iterator[list[bytes]]:
+        """Return the same in pages, which show no later write."""
+        part = Range(self._key(self.head + start), self._key(self.head + stop), stop - start)
+        return ([element for _, element in pairs] for pairs in Pinned(self._area, part, page))
+
     def _between(self, first: int, end: int) -> list[bytes]:
         return [element for _, element in self._area.walk(self._key(first), self._key(end))]
 
@@ -173,8 +178,8 @@ class DiskSequence:
         """Keep only the elements start..stop-1."""
         tail = self.head + max(0, min(stop, len(self)))
         head = min(self.head + max(0, start), tail)
-        for position in chain(range(self.head, head), range(tail, self.tail)):
-            self._area.put(self._key(position), None)
+        for gone in filter(None, (range(self.head, head), range(tail, self.tail))):
+            self._area.cut(self._key(gone.start), self._key(gone.stop), len(gone), map(self._key, gone))
         self.head, self.tail = head, tail
 
     def insert(self, index: int, element: bytes) -> None:

@@ -154,7 +154,7 @@ class RocksStore(Store):
 
     def is_wary(self) -> bool:
         """As in `Store`."""
-        return self._book.fetcher.wary > 0
+        return self._book.fetcher.wary > 0 or self.disk.has_long_order
 
     def _used(self, names: list[bytes], uses: Uses) -> Used:
         """Return the uses of large bodies, once the records are here."""
@@ -403,7 +403,7 @@ class RocksStore(Store):
         free = self.room()
         if (
             self.disk.error is not None
-            and not (self.disk.users or self.disk.is_damaged)
+            and not (self.disk.users or self.disk.pins or self.disk.is_damaged)
             and free >= max(self.reserve, _REOPENING_TAKES)
         ):
             self.disk.recover()

@@ -1,0 +1,45 @@
+"""Read a range as it is now, a page in each later turn (`commands/long_replies.py`).
+
+An iterator of RocksDB sees no later commit. The pending changes of this turn are copied.
+"""
+
+from collections.abc import Iterator
+from copy import copy
+from heapq import merge
+from itertools import islice
+from operator import itemgetter
+from typing import Any
+
+from trio_dynomite.errors import UnreadableError
+from trio_dynomite.storage.rocksdb.disk import Area, Pair, Range, options
+
+
+class Pinned:
+    """The pages of a range that has at least `limit` keys."""
+
+    def __init__(self, area: Area, part: Range, page: int) -> None:
+        lower, upper, self._left, reverse = self._part = part  # RocksDB does not copy `upper`
+        self._page = page
+        self._pairs: Iterator[Any] = area.disk.database.items(
+            reverse, None if reverse else lower, options(upper, part.limit)
+        )
+        changed, now = {key: value for key, value in area.pending.items() if lower <= key < upper}, copy(area)
+        if changed or now.cuts:
+            kept = (pair for pair in self._pairs if not (pair[0] in changed or now.is_cut(pair[0])))
+            written = sorted([pair for pair in changed.items() if pair[1] is not None], reverse=reverse)
+            self._pairs = merge(kept, written, key=itemgetter(0), reverse=reverse)
+        area.disk.pins.add(self)
+
+    def __iter__(self) -> Iterator[list[Pair]]:
+        while wanted := min(self._page, self._left):
+            pairs = [*islice(self._pairs, wanted)]
+            if len(pairs) < wanted:  # the iterator ends without a word at a damaged block
+                raise UnreadableError("a part of a large value cannot be read")
+            self._left -= wanted
+            if not self._left:
+                self.close()
+            yield pairs
+
+    def close(self) -> None:
+        """Let go of the database."""
+        self._pairs = iter(())
