@@ -343,6 +343,30 @@ def test_nodes_join_and_leave_a_home_while_it_is_written_from_afar():
     assert len(cluster.logged("ring.adopted", "x1")) >= 3
 
 
+@pytest.mark.parametrize("seed", range(FIRST, FIRST + SEEDS))
+def test_the_home_of_dc_each_safe_quorum_is_removed_without_an_error(seed):
+    cluster = started(settings={"homes.default": "none"}, seeds="a1 x1", seed=seed)
+    pushed, taken = [], []
+
+    def repeat(client, command, replies):
+        def replied(some):
+            replies.extend(some)
+            cluster.after(0.05, lambda: repeat(client, command, replies))
+
+        client.send(command, then=replied)
+
+    for node in ("x1", "y1"):
+        repeat(cluster.connect(node, "DC_EACH_SAFE_QUORUM"), "RPUSH jobs job", pushed)
+        repeat(cluster.connect(node, "DC_EACH_SAFE_QUORUM"), "BLMOVE jobs done LEFT RIGHT 0", taken)
+    cluster.wait(1 + seed / 20)
+    assert "error" not in cluster.admin("x1", "/api/plan", remove="a1,b1,c1", whole_racks=True)
+    cluster.wait_until(lambda: len(cluster.logged("ring.adopted", "x1")) >= 3)
+    cluster.wait(3)
+
+    assert ({*map(type, pushed)}, {*taken}) == ({int}, {"job"})
+    assert 0 <= sum(cluster.ask("x1", "MULTI", "LLEN jobs", "LLEN done", "EXEC")) - len(pushed) <= 2
+
+
 @pytest.mark.parametrize("fault", ["move-home", "kill", "pause", "isolate", "drain"])
 def test_an_event_at_home_is_a_short_pause_in_both_datacenters(fault):
     assert check_single_fault(4, fault, BOTH, "memory", home="dc1") < DOWN_AFTER_S + 0.6

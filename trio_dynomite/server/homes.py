@@ -57,9 +57,9 @@ class Homeward:
         return self.routing.is_divided or self.takes_all_writes(session)
 
     def takes_all_writes(self, session: Paced) -> bool:
-        """Whether its level gives its keys without a home one that is elsewhere."""
-        is_everywhere = session.write_level is Level.DC_EACH_SAFE_QUORUM
-        return is_everywhere and self.routing.level_home not in ("", self.routing.here)
+        """Whether its level gives its keys without a home one that is elsewhere, or moving."""
+        is_everywhere, routing = session.write_level is Level.DC_EACH_SAFE_QUORUM, self.routing
+        return is_everywhere and (routing.is_level_moving or routing.level_home not in ("", routing.here))
 
     def router(self, session: Paced, specs: Sequence[CommandSpec], names: list[bytes]) -> Router:
         """Return the router for requests that run together. Raises CommandError.
@@ -141,11 +141,20 @@ class Homeward:
 
     def hold(self, session: Paced, names: list[bytes] | None) -> Callable[[], object] | None:
         """Return what a request must wait for while a home moves. None for `names`: they are unknown."""
-        homing = self.routing.homing
-        if not self._holds or not (names is None or any(map(homing.is_moving, names))):
+        is_moving = self._holds and (names is None or any(map(self.routing.homing.is_moving, names)))
+        if not (is_moving or self._is_level_moving(session.write_level, names)):
             return None
         self._held[session] = None
         return lambda: session in self._held
+
+    @property
+    def may_hold(self) -> bool:
+        """Whether `hold` must be asked."""
+        return self.routing.is_moving or self.routing.is_level_moving
+
+    def _is_level_moving(self, level: Level | None, names: list[bytes] | None) -> bool:
+        is_moving = self.routing.is_level_moving and level is Level.DC_EACH_SAFE_QUORUM
+        return is_moving and (names is None or not all(map(self.routing.homing.now.of, names)))
 
     @property
     def _holds(self) -> bool:
@@ -156,6 +165,16 @@ class Homeward:
         self._moving_s, self._begun, self._is_drained = coordinator.turn.mono_s, None, False
         if self.routing.is_moving:
             self.after(_HOLD_S, self._release)
+        if self.routing.is_level_moving:
+            self.after(coordinator.roster.settings.lease_s, self._end_move_of_level)
+        self._reroute()
+
+    def _end_move_of_level(self) -> None:
+        self.routing.is_level_moving = False
+        self._reroute()
+
+    def _reroute(self) -> None:
+        coordinator = self.coordinator
         self._release()
         coordinator.turn.soon(lambda: coordinator.blocking.rehome(self._router_of))
         for session in self.clients.values():
@@ -174,9 +193,9 @@ class Homeward:
         routing, names = self.routing, blocked.spec.keys(blocked.args)
         if not (blocked.spec.write or blocked.read_level):
             return routing.local
-        if any(map(routing.homing.is_moving, names)):
-            return None
         level = blocked.write_level if blocked.spec.write else None
+        if any(map(routing.homing.is_moving, names)) or self._is_level_moving(level, names):
+            return None
         try:
             return routing.router(routing.home_of(names, 0, level))
         except CommandError as refusal:

@@ -616,9 +616,7 @@ class Session(Paced):
             if spec is not None and spec.takes(len(args)) and pause.holds(self, spec, args):
                 held = spec
                 return lambda: pause.holds(self, held, args)
-        if self.server.homes.routing.is_moving and (
-            move := self.server.homes.hold(self, self._names_in(args))
-        ):
+        if self.server.homes.may_hold and (move := self.server.homes.hold(self, self._names_in(args))):
             return move
         locks = self.server.coordinator.router.locks if self.lanes.joints else None
         if locks and not locks.spanning.may_follow(self.lanes, find(args)):

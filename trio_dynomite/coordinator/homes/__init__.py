@@ -10,6 +10,8 @@ effects come back like those of any write in another datacenter. The rules:
 2. A home **moves** in two epochs (`moving.py`). After the first, nodes hold their clients' new requests for
    these keys, and finish the others. The former home then closes, and the new one reads a majority of it. The
    second epoch lets the requests go. So at most one datacenter writes a key, and it has all earlier writes.
+   The home of `DC_EACH_SAFE_QUORUM` follows from the ring. When it changes, a node holds its requests for a
+   lease, in which the other nodes learn of that, and end theirs.
 3. A **takeover** changes homes in one epoch, without the former home. Until all nodes have **given way**, the
    cluster map is a part of each greeting, and older connections between datacenters end. So a node knows of
    it before it sends anything.

@@ -59,7 +59,9 @@ class HomeMoves:
 
     def follow(self) -> None:
         """Take up a new cluster map, or new members."""
-        self.routing.follow(self._homing_of(self.members.cluster_map))
+        cluster_map = self.members.cluster_map
+        leaving = [share.name for share in cluster_map.shares if share.is_leaving] if cluster_map else []
+        self.routing.follow(self._homing_of(cluster_map), leaving)
         self.giving_way.follow()
 
     def _homing_of(self, cluster_map: ClusterMap | None) -> Homing:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 from typing import TYPE_CHECKING
 
 from attrs import define, field
@@ -32,6 +32,8 @@ class HomeRouting:
     """Whether moving keys are not written here any more. A node that starts during a move is closed."""
     level_home: str = ""
     """Where keys without a home are written at `DC_EACH_SAFE_QUORUM`; "" with one datacenter."""
+    is_level_moving: bool = False
+    """Whether that has just changed, so that other nodes may still write such keys in the former place."""
     on_change: list[Callable[[], None]] = field(factory=list)
     here: str = field(init=False)
     _routers: dict[str, Router] = field(init=False)
@@ -50,20 +52,30 @@ class HomeRouting:
         """The members that have yet to give way after a takeover."""
         return [name for name in self.homing.awaited if name in self.roster.own.ring.nodes]
 
-    def follow(self, homing: Homing) -> None:
-        """Take up the homes of a new cluster map, or a new ring."""
-        datacenters = self.roster.own.ring.owning_datacenters
-        has_level_home = len(datacenters) > 1 and self.roster.store.capabilities.has_stamps
-        # Such writes are on a majority of each datacenter, so another choice needs no handover.
-        level_home = min(datacenters) if has_level_home else ""
+    def follow(self, homing: Homing, leaving: Collection[str]) -> None:
+        """Take up the homes of a new cluster map, or a new ring. `leaving` are the nodes that leave it."""
+        level_home = self._level_home_without(leaving)
         if (homing, level_home) == (self.homing, self.level_home):
             return
+        # Such writes are on a majority of each datacenter, so the new place need not read the former one.
+        is_other = (level_home or self.here) != (self.level_home or self.here)
+        self.is_level_moving |= is_other and self.roster.has_served
         if homing != self.homing:
             self.is_closed = not self.roster.has_served
         self.homing, self.level_home = homing, level_home
         self.is_divided = self.is_moving or bool(homing.now.datacenters - {self.here})
         for act in self.on_change:
             act()
+
+    def _level_home_without(self, leaving: Collection[str]) -> str:
+        """A datacenter that is being removed gives it up first, while its requests can still end."""
+        ring = self.roster.own.ring
+        if len(ring.owning_datacenters) < 2 or not self.roster.store.capabilities.has_stamps:
+            return ""
+        staying = {
+            node.datacenter for name, node in ring.nodes.items() if node.tokens and name not in leaving
+        }
+        return min(ring.owning_datacenters, key=lambda name: (name not in staying, name))
 
     def home_of(self, names: Iterable[bytes], database: int, level: Level | None) -> str:
         """Return the home of a request; "" if it has none. Raises CommandError if it has two.
@@ -82,8 +94,9 @@ class HomeRouting:
         return homes.pop() if homes else ""
 
     def reaches(self, home: str) -> bool:
-        """Whether any node of another datacenter is up."""
-        return any(peer.is_up and peer.node.datacenter == home for peer in self.roster.peers.values())
+        """Whether another datacenter has slots, and any of its nodes is up."""
+        is_up = any(peer.is_up and peer.node.datacenter == home for peer in self.roster.peers.values())
+        return is_up and home in self.roster.own.ring.owning_datacenters
 
     def router(self, home: str) -> Router:
         """Return what runs the requests of a home."""

@@ -268,6 +268,7 @@ class ReplicaSet:
         if self.unsynced and self._is_taken_over:
             return True
         heard = [peer for peer in self.copies if (peer.is_up if self.is_replica else peer.is_open)]
+        heard += [peer for peers in self.remote.values() for peer in peers if peer.is_open]
         return not self.has_left or not all([peer.has_same_ring for peer in heard])
 
     @property

@@ -183,7 +183,7 @@ class MemcachedSession(Paced):
             pause.held[self] = None
             return lambda: pause.is_on
         homes = self.server.homes
-        if homes.routing.is_moving and (
+        if homes.may_hold and (
             move := homes.hold(self, [name_of(0, key) for key in requests.keys_of(request)])
         ):
             return move
