@@ -10,7 +10,7 @@ from importlib.util import find_spec
 from pathlib import Path
 
 import trio_dynomite
-from benchmarks import datacenters, elements, failover, latency, recovery, servers, spanning, stored
+from benchmarks import backups, datacenters, elements, failover, latency, recovery, servers, spanning, stored
 from benchmarks.measure import Plan
 from benchmarks.tables import Figures
 from trio_dynomite.native import why_missing
@@ -26,6 +26,7 @@ PARTS: Mapping[str, Callable[[Plan], Figures]] = {
     "failover": failover.measure,
     "copy": recovery.measure_copy,
     "snapshot": recovery.measure_snapshot,
+    "backup": backups.measure,
 }
 """The measurements other than workloads."""
 

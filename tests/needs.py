@@ -36,6 +36,7 @@ _DEBIAN = {
 _NEEDS = {
     **{name: (name, f"sh scripts/debian.sh {name} {packages}") for name, packages in _DEBIAN.items()},
     "helm": (".servers/helm/bin/helm", "sh scripts/conda.sh helm kubernetes-helm=4.2"),
+    "rclone": (".servers/rclone/bin/rclone", "sh scripts/conda.sh rclone rclone"),
     "redis8": (".servers/redis-server/bin/redis-server", "sh scripts/servers.sh"),
     "valkey-server": (".servers/valkey-server/bin/valkey-server", "sh scripts/servers.sh"),
     "python-clients": (".venv-clients/bin/python", "VENV=.venv-clients sh scripts/venv.sh clients"),

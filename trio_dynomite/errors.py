@@ -74,6 +74,10 @@ class ForeignSnapshotError(SnapshotError):
     """A snapshot is intact, but of another format or partitioner."""
 
 
+class BackupError(DynomiteError):
+    """A backup of the cluster cannot be made or read; the text says why."""
+
+
 class MigrationError(DynomiteError):
     """The migration cannot continue. The text has the cause, and what to do."""
 

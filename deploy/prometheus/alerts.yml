@@ -72,3 +72,49 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} pauses for {{ $value | humanizeDuration }}"
           description: Requests wait for slow commands (`SLOWLOG GET`) or for a busy processor.
+
+      # TrioDynomiteWarning reports a disk that is nearly full. This one reports how fast it fills.
+      - alert: TrioDynomiteDiskFills
+        expr: >
+          predict_linear(trio_dynomite_disk_free_bytes[6h], 86400) < 0
+          and trio_dynomite_disk_free_bytes < trio_dynomite_disk_bytes / 2
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "The disk of {{ $labels.instance }} will be full within a day"
+          description: Equal racks fill together, and writes then get MISCONF. Grow the disks, or add nodes.
+
+      - alert: TrioDynomiteBusy
+        expr: rate(trio_dynomite_cpu_seconds_total[5m]) > 0.9
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of a core"
+          description: A node serves requests with one core, so it has no room for a failover. Add nodes.
+
+      - alert: TrioDynomiteWritesRefused
+        expr: sum by (job) (rate(trio_dynomite_writes_refused_total[5m])) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.job }}: writes get OOM or MISCONF"
+          description: Memory or disks are full. `trio-dynomite status` says where.
+
+      - alert: TrioDynomiteCacheTooSmall
+        expr: >
+          sum by (job) (rate(trio_dynomite_evicted_keys_total[15m])) > 0
+          and sum by (job) (rate(trio_dynomite_keyspace_misses_total[15m]))
+          > sum by (job) (rate(trio_dynomite_keyspace_hits_total[15m]))
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }} evicts keys, and most reads miss"
+          description: Raise limits.max_memory, or add nodes.
+
+      - alert: TrioDynomiteBackup
+        expr: max by (job, kind) (trio_dynomite_problem{kind=~"cluster_backup_.*"}) == 1
+        for: 1h
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.job }}: {{ $labels.kind }}"
+          description: The last backup has failed, or the newest is too old. `trio-dynomite status` says why.

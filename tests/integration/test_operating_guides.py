@@ -21,6 +21,7 @@ pytestmark = pytest.mark.integration
 
 NODES = ("node1", "node2", "node3")
 QUORUMS = '[consistency]\nread = "DC_QUORUM"\nwrite = "DC_QUORUM"\n'
+TOKEN = 'token = "sixteen letters or more"\n'
 AS_ON_A_TERMINAL = "--color always"
 
 
@@ -29,7 +30,7 @@ def write_file(reader: Reader, folder: str, port: int, settings: str, names: tup
     nodes = "".join(f'[[nodes]]\nname = "{name}"\nrack = "rack{name[-1]}"\n' for name in names)
     (reader.path / folder).mkdir(exist_ok=True)
     (reader.path / folder / "cluster.toml").write_text(
-        f"[cluster]\nbase_port = {port}\nseeds = []\n[admin]\nopen_changes = true\n{settings}\n{nodes}"
+        f"[cluster]\nbase_port = {port}\nseeds = []\n[admin]\nopen_changes = true\n{TOKEN}{settings}\n{nodes}"
     )
 
 
@@ -46,14 +47,14 @@ def serving(reader: Reader, folder: str, port: int, names: tuple[str, ...] = NOD
 def shape(text: str) -> str:
     """Output without what differs between runs and terminals."""
     text = re.sub(r"\x1b\[[\d;]*m|\(.*?\)", "", text)
-    return " ".join(re.sub(r"\d+T[\d.]+Z|\b\d[\d.]* (ms|s|min)\b", "TIME", text).split())
+    return " ".join(re.sub(r"\d+T[\d.]+Z|\b\d[\d.]* (ms|s|min|k?B)\b", "TIME", text).split())
 
 
 def run_as_shown(reader: Reader, line: str, folder: str, more: str = "") -> None:
     """Run a command of the page on backups, which must print what the page shows."""
     page = (ROOT / "docs/backups.md").read_text(encoding="utf-8")
     shown = re.findall(rf"\$ {re.escape(line)}\n(.*?)(?:\$ |```)", page, re.DOTALL)
-    assert shape(reader.run(line, more, folder=folder)) in [*map(shape, shown)]
+    assert shape(reader.run(line, more, folder=folder)) in [shape(reader.adapted(one)) for one in shown]
 
 
 def flush(reader: Reader, folder: str, client: redis.Redis) -> None:
@@ -74,23 +75,16 @@ def follow_the_runbooks(reader: Reader, folder: str) -> None:
 
 
 def back_up_memory(reader: Reader, port: int) -> None:
-    write_file(reader, "memory", port, f'{QUORUMS}[storage]\nsnapshot_every = "1h"')
+    write_file(reader, "memory", port, QUORUMS)
     with serving(reader, "memory", port) as client:
         client.set("greeting", "hello")
-        run_as_shown(reader, "trio-dynomite export dump.rdb", "memory")
+        run_as_shown(reader, "trio-dynomite backup --to /mnt/backups", "memory", AS_ON_A_TERMINAL)
+        run_as_shown(reader, "trio-dynomite backup --verify --from /mnt/backups", "memory", AS_ON_A_TERMINAL)
         flush(reader, "memory", client)
-        run_as_shown(reader, "trio-dynomite import dump.rdb", "memory")
+        run_as_shown(reader, "trio-dynomite restore --cluster --from /mnt/backups", "memory")
+        client.set("greeting", "mistake")
+        reader.run("--replace", folder="memory")
         assert client.get("greeting") == b"hello"
-        run_as_shown(reader, "trio-dynomite backup", "memory", AS_ON_A_TERMINAL)
-        for_each_node(reader, "cp data/node1/snapshot", "memory")
-        flush(reader, "memory", client)
-    for_each_node(reader, "mkdir -p", "memory")
-    with serving(reader, "memory", port) as client:
-        reader.run("repair now", folder="memory")  # its output may also show a comparison that has just begun
-        assert client.get("greeting") == b"hello"
-        status = reader.run("trio-dynomite status", AS_ON_A_TERMINAL, folder="memory")
-        assert "every key can be read and written" in status
-        assert "may have lost" in status
         follow_the_runbooks(reader, "memory")
 
 
@@ -98,10 +92,7 @@ def back_up_rocksdb(reader: Reader, port: int) -> None:
     write_file(reader, "rocksdb", port, f'{QUORUMS}[storage]\nengine = "rocksdb"')
     with serving(reader, "rocksdb", port) as client:
         client.set("greeting", "hello")
-        run_as_shown(reader, "trio-dynomite backup", "rocksdb", AS_ON_A_TERMINAL)
-        flush(reader, "rocksdb", client)
-        run_as_shown(reader, "trio-dynomite import backups", "rocksdb")
-        assert client.get("greeting") == b"hello"
+        reader.shell("trio-dynomite backup", folder="rocksdb")
         flush(reader, "rocksdb", client)
     for_each_node(reader, "mv data/node1", "rocksdb")
     run_as_shown(reader, "trio-dynomite restore --node node1", "rocksdb")
@@ -109,6 +100,7 @@ def back_up_rocksdb(reader: Reader, port: int) -> None:
         reader.shell(f"trio-dynomite restore --node {name}", folder="rocksdb")
     with serving(reader, "rocksdb", port) as client:
         assert client.get("greeting") == b"hello"
+        assert "may have lost" in reader.run("trio-dynomite status", AS_ON_A_TERMINAL, folder="rocksdb")
 
 
 def back_up_redis(reader: Reader, port: int) -> None:
@@ -119,9 +111,9 @@ def back_up_redis(reader: Reader, port: int) -> None:
     with serving(reader, "redis", port, NODES[:1]) as client:
         reader.run("import backups db1", folder="rocksdb")
         assert reader.run("redis/socket", folder="redis") == "hello\n"
-        reader.run("trio-dynomite backup", folder="redis")
+        reader.shell("trio-dynomite backup", folder="redis")
         flush(reader, "redis", client)
-        run_as_shown(reader, "trio-dynomite import backups", "redis")
+        reader.run("import backups db1", folder="redis")
         assert client.get("greeting") == b"hello"
     shutil.rmtree(reader.path / "redis/data/node1/redis")
     with reader.running(reader.take("accept_loss"), "redis"), redis.Redis(HOST, port) as client:
@@ -131,7 +123,8 @@ def back_up_redis(reader: Reader, port: int) -> None:
 
 def test_backups_of_each_engine_undo_a_flush_and_runbooks_work(tmp_path: Path, hold_ports: HoldPorts) -> None:
     port = hold_ports(30)[0]
-    reader = Reader(tmp_path, ON_OPERATING, {"db1": HOST, "8102": port, "7100": port, "7102": port + 2})
+    changes = {"db1": HOST, "8102": port, "7100": port, "7102": port + 2, "/mnt/backups": tmp_path / "shared"}
+    reader = Reader(tmp_path, ON_OPERATING, changes)
     back_up_memory(reader, port)
     back_up_rocksdb(reader, port)
     back_up_redis(reader, port)

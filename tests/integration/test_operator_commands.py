@@ -61,4 +61,5 @@ def test_operator_commands_report_healthy_dead_and_frozen_nodes(
     cluster["node2"].freeze()
     code, output, errors = typed("status", file)
     assert (code, output) == (3, "")
-    assert "no answer in 3 s" in errors
+    assert "no answer in 20 s" in " ".join(errors.split())
+    assert "overloaded or paused" in " ".join(errors.split())

@@ -20,6 +20,7 @@ LAYERS: tuple[tuple[frozenset[str], ...], ...] = (
     (frozenset({"network"}),),
     (frozenset({"descriptors"}),),
     (frozenset({"server"}),),
+    (frozenset({"backup"}),),
     (frozenset({"admin"}),),
     (frozenset({"node"}),),
     (frozenset({"testing"}),),

@@ -10,6 +10,7 @@ from trio_dynomite.admin import advice, problems
 from trio_dynomite.server.report.troubles import incident_totals
 
 PLACEHOLDERS = {
+    "memory_limit": "LIMIT",
     "name": "NODE",
     "nodes": "OTHER",
     "everybody": "NODE and OTHER",
@@ -38,7 +39,7 @@ GUIDES = {
     "runbooks.md#nodes-refuse-each-other": "nodes_refuse rings_differ name_conflicts name_taken",
     "runbooks.md#a-port-is-taken": "shard_port_closed admin_port_closed",
     "runbooks.md#clients-get-unknown-or-timeout": "requests_fail",
-    "runbooks.md#a-disk-is-full": "disk_full",
+    "runbooks.md#a-disk-is-full": "disk_full disk_nearly_full",
     "runbooks.md#a-nodes-files-are-damaged": "disk_damaged",
     "runbooks.md#memory-grows": "memory_full memory_nearly_full out_of_memory",
     "runbooks.md#replicas-are-behind": "peers_behind",
@@ -53,7 +54,8 @@ GUIDES = {
     "storage.md#snapshots": "snapshot_damaged",
     "storage-servers.md#when-a-server-fails-or-is-full": "server_nearly_full server_lost_data",
     "storage-servers.md#eviction": "eviction_refused",
-    "backups.md#make-backups": "backup_fails backup_old",
+    "backups.md#make-backups": "cluster_backup_fails cluster_backup_old",
+    "backups.md#backups-on-a-nodes-own-machine": "backup_fails backup_old",
     "growing.md#seeds": "members_unknown seeds_unmet seeds_lack_others",
     "growing.md#if-a-move-is-stuck": "move_stuck",
     "tokens.md#change-a-ring-with-tokens": "tokens_pending",

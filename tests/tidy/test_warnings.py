@@ -12,6 +12,7 @@ PROBLEMS = {
     "backup_fails": ["backup.failed"],
     "certificate_expires": ["a certificate has expired", "a certificate expires soon"],
     "certificates_unused": ["new certificates are not used, the old ones stay"],
+    "cluster_backup_fails": ["cluster_backup.failed"],
     "clock_off": ["clock.off"],
     "data_missing": ["data.missing"],
     "digests_drifted": ["digest.drifted"],
@@ -57,6 +58,7 @@ REASONS = {
         "client.tls_failed",
         "peer.protocol_error",
     ],
+    "A bucket may forbid that on purpose, and the new backup is complete.": ["cluster_backup.not_pruned"],
     "The process ends, and its exit code says so.": [
         "snapshot.given_up",
         "stop.unsent",

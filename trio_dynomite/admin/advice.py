@@ -8,13 +8,18 @@ from typing import Any
 from attrs import astuple, evolve, frozen
 
 from trio_dynomite.admin import words
+from trio_dynomite.config.kinds import REDIS, ROCKSDB, SERVED
 from trio_dynomite.server.report.troubles import Trouble
 from trio_dynomite.topology.homes import UNCHOSEN
 
 CRITICAL, WARNING, NOTICE = "critical", "warning", "notice"
+SYSTEMD, KUBERNETES = "systemd", "kubernetes"
+"""The platforms that start nodes in their own way."""
 _DAYS_TO_ACT = 3
 """A certificate that expires within this many days is critical."""
-_PASSED_OVER = "Until then, its keys can be written only if another replica has room."
+_PASSED_OVER = "Until then, writes of its keys get MISCONF, unless other replicas have room."
+_MORE_DISK = "Equal racks fill together. Free some space, grow the disks, or add nodes."
+_MORE_MEMORY = "Delete keys, raise {memory_limit}, or add nodes."
 _CHECK_DISK = "Check the free space, permissions and health of its disk."
 _IF_LOST = "If one is lost, take it out of the cluster; the command `remove` needs --force for that."
 _LOG = "Its log has the details."
@@ -112,6 +117,13 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             "{name} cannot use its new certificates",
             "{reason} It keeps the old ones, but would not start again.",
             "Correct the files; the node reads them again by itself.",
+        ),
+        "certificate_lacks_host": Advice(
+            NOTICE,
+            "The certificate of {name} lacks its address",
+            "Clients that connect to {raw_reason} and verify the certificate refuse it.",
+            "Make a new one where the key of the CA is, and copy it to the node, which needs no restart:",
+            ("certs", "node", "{name}", "--host", "{raw_reason}", "--renew"),
         ),
         "reload_failed": Advice(
             WARNING,
@@ -230,11 +242,17 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             "{reason}",
             f"Free some space, and the node recovers by itself. {_PASSED_OVER}",
         ),
+        "disk_nearly_full": Advice(
+            WARNING,
+            "The disk of {name} is nearly full",
+            "It is {share} full. With less than storage.reserve free, writes get MISCONF.",
+            _MORE_DISK,
+        ),
         "storage_fails": Advice(
             WARNING,
             "{name} cannot write to its storage",
             "{reason}",
-            f"{_LOG} It recovers by itself when the storage works again.",
+            f"{_LOG} It recovers by itself when the storage works again. {_PASSED_OVER}",
         ),
         "disk_damaged": Advice(
             WARNING,
@@ -284,26 +302,26 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             WARNING,
             "The memory of {name} is full",
             "{reason}",
-            "Delete keys, raise the limit, or add nodes.",
+            f"{_MORE_MEMORY} Until then, writes get OOM, unless other replicas have room.",
         ),
         "memory_nearly_full": Advice(
             WARNING,
             "The memory of {name} is nearly full",
-            "Its keys take {share} of limits.max_memory; beyond, writes are refused.",
+            "Its keys take {share} of limits.max_memory; beyond, writes get OOM.",
             "Raise the limit, add nodes, or let old keys be evicted:",
             "CONFIG SET maxmemory-policy allkeys-lru",
         ),
         "server_nearly_full": Advice(
             WARNING,
             "The storage server of {name} is nearly full",
-            "It takes {share} of its maxmemory; beyond 15/16, writes are refused.",
+            "It takes {share} of its maxmemory; beyond 15/16, writes get OOM.",
             "Delete keys, add nodes, or raise redis.memory or an external server's maxmemory.",
         ),
         "out_of_memory": Advice(
             WARNING,
             "{name} has refused {count} write{s} for lack of memory",
             "Clients got OOM, since the memory was full and no key could be evicted.",
-            "Delete keys, raise the limit, or add nodes.",
+            _MORE_MEMORY,
         ),
         "server_refuses": Advice(
             WARNING,
@@ -358,6 +376,20 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             "That is longer than rocksdb.backup_max_age, or twice rocksdb.backup_every.",
             "See why backups no longer run, and make one:",
             ("backup", "--node", "{name}"),
+        ),
+        "cluster_backup_fails": Advice(
+            WARNING,
+            "The last backup of the cluster has failed",
+            "{reason}",
+            "With a schedule, {name} tries again each minute. To try now:",
+            ("backup",),
+        ),
+        "cluster_backup_old": Advice(
+            WARNING,
+            "The cluster has no recent backup",
+            "The time without one exceeds {raw_reason}.",
+            "See why backups no longer run, and make one:",
+            ("backup",),
         ),
         # Replicas
         "link_down": Advice(
@@ -505,6 +537,14 @@ _WITHOUT_PLANNER = MappingProxyType(
     }
 )
 """The advice if the files give the ring, so that `rebalance` would be refused."""
+_ON_DISK = MappingProxyType(
+    {
+        ROCKSDB: "Old backups in rocksdb.backup_path may take much; deleted keys make room only later.",
+        REDIS: "Its Redis needs room for a second append-only file while it rewrites that.",
+        KUBERNETES: "docs/containers.md says how to grow the volumes.",
+    }
+)
+"""More advice on a full disk, by engine and by platform."""
 _DISCARDED_FAR = evolve(
     ADVICE["writes_discarded"],
     detail="Two datacenters have changed a key with the prefix {raw_reason} in ways that cannot be merged.",
@@ -513,13 +553,25 @@ _DISCARDED_FAR = evolve(
 )
 
 
-def advice_for(name: str, trouble: Trouble, *, datacenter: str = "", follows_files: bool = False) -> Advice:
+def advice_for(
+    name: str,
+    trouble: Trouble,
+    *,
+    datacenter: str = "",
+    follows_files: bool = False,
+    engine: str | None = None,
+    platform: str = "",
+) -> Advice:
     """Return the texts for a trouble of the node `name`. Its kind must be in `ADVICE`.
 
     `datacenter` is the one to suggest as a home."""
-    facts = _facts(name, trouble) | {"datacenter": datacenter}
+    limit = "the memory of its storage server" if engine in SERVED else "limits.max_memory"
+    facts = _facts(name, trouble) | {"datacenter": datacenter, "memory_limit": limit}
     texts = _DISCARDED_FAR if trouble.kind == "writes_discarded" and trouble.reason else ADVICE[trouble.kind]
     advice = Advice(*[_filled(part, facts) for part in astuple(texts)])
+    if trouble.kind in ("disk_full", "disk_nearly_full"):
+        more = [_ON_DISK.get(one or "") for one in (engine, platform)]
+        return evolve(advice, advice=" ".join(filter(None, [advice.advice, *more])))
     if follows_files and trouble.kind in _WITHOUT_PLANNER:
         return evolve(advice, advice=_WITHOUT_PLANNER[trouble.kind], command="")
     is_urgent = trouble.kind == "certificate_expires" and trouble.figure <= _DAYS_TO_ACT

@@ -11,7 +11,7 @@ from starlette.applications import Starlette
 from starlette.exceptions import HTTPException
 from starlette.routing import Route
 
-from trio_dynomite.admin import changes, cluster, cluster_map, dynomite, health, homes, manager
+from trio_dynomite.admin import backups, changes, cluster, cluster_map, dynomite, health, homes, manager
 from trio_dynomite.admin.endpoint import Endpoint
 from trio_dynomite.admin.limits import RequestLimits
 from trio_dynomite.admin.openapi import openapi
@@ -36,8 +36,8 @@ async def _openapi(site: Site, request: Request) -> Response:
 
 ENDPOINTS: Mapping[str, tuple[Endpoint, ...]] = {
     "Health": health.ENDPOINTS,
-    "The cluster": (*cluster.ENDPOINTS, cluster_map.SHOW, homes.SHOW),
-    "Changes": (*changes.ENDPOINTS, cluster_map.CHANGE, homes.CHANGE),
+    "The cluster": (*cluster.ENDPOINTS, cluster_map.SHOW, homes.SHOW, backups.SHOW),
+    "Changes": (*changes.ENDPOINTS, cluster_map.CHANGE, homes.CHANGE, backups.BEGIN),
     "Dynomite's own": dynomite.ENDPOINTS,
     "Dynomite's manager": manager.ENDPOINTS,
     "This list": (Endpoint(path="/api/openapi.json", answer=_openapi, summary="All of this as OpenAPI 3.1"),),

@@ -8,11 +8,14 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
+from msgspec.structs import asdict
+
 from trio_dynomite import __version__
 from trio_dynomite.admin.reports import FRESH_S, Received
 from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.frames import Condition
 from trio_dynomite.server.report.report import PeerProgress, Report
+from trio_dynomite.server.report.usage import Usage
 from trio_dynomite.server.statistics.history import POINTS, STEP_S
 
 if TYPE_CHECKING:
@@ -35,6 +38,7 @@ def cluster_of(server: Server) -> dict[str, Any]:
         "ring_size": ring.partitioner.ring_size,
         "ring": f"{ring.digest:016x}",
         "is_agreed": all([peer.has_same_ring for peer in peers if peer.is_open]),
+        "backup_destination": server.settings.backup.destination,
     }
 
 
@@ -142,7 +146,7 @@ def _reported(server: Server, heard: Received | None) -> dict[str, Any]:
     report = None if heard is None else heard.report
     if report is None:
         unknown = [None] * POINTS
-        return {**dict.fromkeys(_FIGURES), "history": _history((unknown, unknown, unknown))}
+        return {**dict.fromkeys(_FIGURES), **asdict(Usage()), "history": _history([unknown] * 4)}
     assert heard is not None
     age_s = server.coordinator.turn.mono_s - heard.when_s
     is_fresh = age_s < FRESH_S
@@ -169,8 +173,19 @@ def _reported(server: Server, heard: Received | None) -> dict[str, Any]:
     )
     return {
         **dict(zip(_FIGURES, figures, strict=True)),
-        "history": _history(report.history, int(age_s // STEP_S)),
+        **asdict(_usage(report, is_fresh=is_fresh)),
+        "history": _history(
+            [*report.history, report.load_history or report.history[0]], int(age_s // STEP_S)
+        ),
     }
+
+
+def _usage(report: Report, *, is_fresh: bool) -> Usage:
+    """Version 0.3.0 reports none. Of an old report, only the sizes are shown."""
+    usage = report.usage or Usage(load_per_second=rounded(report.requests_per_s))
+    if is_fresh:
+        return usage
+    return Usage(**{name: value for name, value in asdict(usage).items() if name.endswith("_bytes")})
 
 
 _FIGURES = (
@@ -199,10 +214,11 @@ _FIGURES = (
 
 def _history(points: Sequence[list[Any]], age: int = 0) -> dict[str, Any]:
     """The history of a report that is `age` steps old, padded with None."""
-    requests, p50, p99 = [(each + [None] * age)[-POINTS:] for each in points]
+    requests, p50, p99, load = [(each + [None] * age)[-POINTS:] for each in points]
     return {
         "step_seconds": STEP_S,
         "requests_per_second": requests,
+        "load_per_second": load,
         "latency_p50_seconds": [None if usec is None else usec / 1e6 for usec in p50],
         "latency_p99_seconds": [None if usec is None else usec / 1e6 for usec in p99],
     }

@@ -17,6 +17,7 @@ from trio_dynomite.admin.document import lag_of
 from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.replies import FAILURES
 from trio_dynomite.server.report.troubles import incident_totals
+from trio_dynomite.server.report.usage import totals_of
 from trio_dynomite.server.statistics.durations import BUCKETS, lower_s
 
 if TYPE_CHECKING:
@@ -37,6 +38,9 @@ _OWN = {
     "keys": "Keys in this node's own copy",
     "memory_bytes": "Memory of this node's process",
     "memory_limit_bytes": "Memory that keys may take; 0 for no limit",
+    "keys_memory_bytes": "Memory of the keys; an estimate without limits.max_memory",
+    "disk_free_bytes": "Free space on the disk with this node's data",
+    "disk_bytes": "Size of that disk",
     "clients": "Connected clients",
     "turn_max_seconds": "Longest pause of the event loop in the last minute",
     "clock_ahead_seconds": "How far this node's clock is ahead of most others",
@@ -75,6 +79,7 @@ class NodeCollector(Collector):
         yield from self._cluster()
         yield from self._node()
         yield from self._requests()
+        yield from self._usage()
         yield from self._locks()
         yield from self._peers()
         yield from self._problems()
@@ -119,6 +124,35 @@ class NodeCollector(Collector):
             "Time from a request's last byte to its reply, other nodes included",
             buckets=_buckets(server.statistics.durations.counts),
             sum_value=server.statistics.durations.total_s,
+        )
+
+    def _usage(self) -> Iterator[Metric]:
+        coordinator, totals = self.server.coordinator, totals_of(self.server)
+        figures: Mapping[str, Any] = coordinator.store.figures()
+        counters = {
+            "cpu_seconds": ("CPU time of this node's process", totals["cpu_usec"] / 1e6),
+            "requests_received": (
+                "Commands that other nodes have forwarded here",
+                coordinator.counters.received,
+            ),
+            "keyspace_hits": ("Reads here that found their key", totals["hits"]),
+            "keyspace_misses": ("Reads here that did not", totals["misses"]),
+            "rocksdb_cache_hits": (
+                "Blocks that RocksDB found in its cache",
+                figures.get("rocksdb_cache_hits"),
+            ),
+            "rocksdb_cache_misses": (
+                "Blocks that it read from its files",
+                figures.get("rocksdb_cache_misses"),
+            ),
+            "evicted_keys": ("Keys that were evicted for lack of memory", totals["evicted"]),
+            "writes_refused": ("Writes that got OOM or MISCONF here", totals["refused"]),
+        }
+        for name, (help_text, total) in counters.items():
+            yield _counter(name, help_text, [({}, total)])
+        newest: Samples = [({}, self.own["backup_time"])]
+        yield _gauge(
+            "backup_timestamp_seconds", "When the cluster's newest backup began; from one node", newest
         )
 
     def _locks(self) -> Iterator[Metric]:

@@ -31,6 +31,8 @@ class Observer:
     server: Server
     turn: Callable[..., object]
     """Runs something as a turn of the node (`Hub.turn`): whatever sends or changes anything."""
+    platform: str = ""
+    """As in `problems.Settings`."""
     reports: Reports = field(init=False)
     _owned: tuple[Ring, dict[str, float]] | None = field(default=None, init=False)
     """The part of its datacenter's keys that each node has, in the ring that was there last."""
@@ -102,6 +104,7 @@ class Observer:
             leaving=frozenset([*moves.from_file.leaving, *[one.name for one in shares if one.is_leaving]]),
             unneeded=frozenset(filter(moves.is_unneeded, peers)),
             hanging=frozenset([name for name, peer in peers.items() if peer.hangs]),
+            platform=self.platform,
         )
 
     def where(self, key: bytes) -> dict[str, Any]:

@@ -54,6 +54,11 @@ def check(site: Site, request: Request, endpoint: Endpoint) -> str:
     return "" if token is None else token.name
 
 
+def has_token(site: Site, request: Request) -> bool:
+    """Whether a known token was sent. For a change, `check` has seen that it is an operator's."""
+    return _known(site, request) is not None
+
+
 def may_read(site: Site, request: Request) -> bool:
     """Whether the request may read more than the open paths."""
     return not site.guards_reading or _known(site, request) is not None

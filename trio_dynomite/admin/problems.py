@@ -16,7 +16,16 @@ from attrs import astuple, frozen
 
 from trio_dynomite import __version__
 from trio_dynomite.admin import words
-from trio_dynomite.admin.advice import ADVICE, CRITICAL, NOTICE, WARNING, advice_for, sentence
+from trio_dynomite.admin.advice import (
+    ADVICE,
+    CRITICAL,
+    KUBERNETES,
+    NOTICE,
+    SYSTEMD,
+    WARNING,
+    advice_for,
+    sentence,
+)
 from trio_dynomite.model import Level
 from trio_dynomite.server.report.troubles import Trouble
 
@@ -79,6 +88,8 @@ class Settings:
     """The members without a share that are forgotten soon after they stop."""
     hanging: frozenset[str] = frozenset()
     """The nodes that have fallen silent without closing their ports, so that they may still run."""
+    platform: str = ""
+    """What has started the node that answers, and probably the others."""
 
 
 def status_of(problems: Sequence[Problem]) -> str:
@@ -308,9 +319,16 @@ def _down(document: Document, nodes: Sequence[Mapping[str, Any]], text: str, set
     advice = f"{start} it under the same name, and it syncs with its peers:"
     if len(names) > 1:
         advice = f"{start} them under the same names, and they sync with their peers:"
-    command = ["--node", names[0]]
-    if names[0] not in settings.listed:
-        command.insert(0, "FILE")
+    command: str | list[str] = ["--node", names[0]]
+    if settings.platform == KUBERNETES:
+        advice, command = (
+            "Kubernetes starts a pod again by itself. See why it has not:",
+            f"kubectl describe pod {names[0]}",
+        )
+    elif settings.platform == SYSTEMD:
+        advice, command = f"{advice[:-1]}. On its machine, run:", f"systemctl start trio-dynomite@{names[0]}"
+    elif names[0] not in settings.listed:
+        command = ["FILE", *command]
         advice = f"{advice[:-1]}. FILE is cluster.toml, or the file that join or replace wrote:"
     return _problem("node_down", WARNING, names, since, text, " ".join(reasons), advice, command)
 
@@ -406,7 +424,14 @@ def _troubles(
         if kind in _SHARED and kind in shown:
             continue
         shown.add(kind)
-        advice = advice_for(name, trouble, datacenter=here, follows_files=settings.follows_files)
+        advice = advice_for(
+            name,
+            trouble,
+            datacenter=here,
+            follows_files=settings.follows_files,
+            engine=up[name].get("engine") if name in up else None,
+            platform=settings.platform,
+        )
         severity, *texts = astuple(advice)
         nodes = trouble.nodes if kind in _OF_OTHERS else [name, *trouble.nodes]
         yield _problem(kind, severity, nodes, trouble.since, *texts)

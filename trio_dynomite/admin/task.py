@@ -21,6 +21,7 @@ from trio_dynomite.server.listener import endpoint
 
 if TYPE_CHECKING:
     from trio_dynomite.admin.observer import Observer
+    from trio_dynomite.backup.service import ClusterBackups
     from trio_dynomite.network.certificates import Certificates
 
 _AGAIN_FIRST_S, _AGAIN_MOST_S = 1.0, 30.0
@@ -48,6 +49,7 @@ class AdminTask:
     """Lets other nodes become primary. When running requests have finished, returns the peers left behind."""
     certificates: Certificates | None = None
     """Needed for ports with TLS."""
+    backups: ClusterBackups | None = None
     is_stopping: bool = False
     """The node stops: nothing changes its state any more."""
     was_drained: bool = False

@@ -34,11 +34,14 @@ class Access:
         return None if self._trust is None else _tls.context(self._trust)
 
 
-def connect(place: AdminPort, timeout_s: float) -> HTTPConnection:
-    """A connection to a node. Raises OSError and RefusedError."""
+def connect(place: AdminPort, timeout_s: float, on_connected: Callable[[], None]) -> HTTPConnection:
+    """Connect to a node. `on_connected` is called before a handshake. Raises OSError and RefusedError."""
     wire = HTTPConnection(place.host, place.port, timeout=timeout_s)
     if place.access is not None and (trusted := place.access.trusted) is not None:
         from trio_dynomite.cli import _tls
 
-        wire.sock = _tls.connect((place.host, place.port), timeout_s, trusted, place.name)
+        wire.sock = _tls.connect((place.host, place.port), timeout_s, trusted, place.name, on_connected)
+    else:
+        wire.connect()
+        on_connected()
     return wire

@@ -5,7 +5,8 @@ import os
 import threading
 import time
 from argparse import Namespace
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from functools import partial
 from queue import Empty, SimpleQueue
 from typing import Any
 
@@ -19,11 +20,14 @@ _NEXT_S = 0.5
 """The delay before the next node is asked, too; the first answer counts."""
 _TIMEOUT_S = 3.0
 """The timeout after the last node was asked."""
+_BUSY_S = 20.0
+"""That for a node which has accepted the connection."""
 _ANSWER_S = 60.0
 """The timeout of a request to one specific node, which may have to finish work first."""
 
 _WANTS_TOKEN, _CONFLICT = 401, 409
 _NEEDS_TOKEN = "reading needs a token: --token-file, or TRIO_DYNOMITE_ADMIN_TOKEN in the environment"
+_BUSY = "It accepts connections, so it is overloaded or paused: look at its machine and its log."
 _UNTRUSTED = "not trusted"
 
 
@@ -57,10 +61,11 @@ def ask(asked: Targets, path: str) -> tuple[AdminPort, Any]:
     A node that waits for its storage, or that the cluster has not accepted yet, sees an outage where there is
     none. So its document counts only if no other node answers."""
     answers: SimpleQueue[tuple[AdminPort, Any, str]] = SimpleQueue()
+    connected: set[AdminPort] = set()
 
     def one(place: AdminPort) -> None:
         try:
-            answers.put((place, _fetch(place, path), ""))
+            answers.put((place, _fetch(place, path, on_connected=partial(connected.add, place)), ""))
         except RefusedError as refusal:
             answers.put((place, refusal, str(refusal)))
 
@@ -68,6 +73,7 @@ def ask(asked: Targets, path: str) -> tuple[AdminPort, Any]:
     conflicts: list[str] = []
     last_resorts: list[tuple[AdminPort, Any]] = []
     waiting = list(asked.places)
+    has_waited = False
     while len(failures) < len(asked.places):
         is_last = len(waiting) <= 1
         if waiting:
@@ -76,8 +82,11 @@ def ask(asked: Targets, path: str) -> tuple[AdminPort, Any]:
         try:
             place, answer, why = answers.get(timeout=max(0.0, until - time.monotonic()))
         except Empty:
-            if is_last:
+            if not is_last:
+                continue
+            if has_waited or last_resorts or conflicts or connected.issubset(failures):
                 break
+            has_waited, until = True, until + _BUSY_S - _TIMEOUT_S
             continue
         if not why and path == "/api/cluster":
             _suggest_commands(answer, asked.options)
@@ -98,7 +107,9 @@ def ask(asked: Targets, path: str) -> tuple[AdminPort, Any]:
         raise ConflictError(conflicts[0])
     if any(_UNTRUSTED in why for why in failures.values()):
         asked = asked._replace(advice="Give the file of their CA with --ca or tls.ca.", command="")
-    silent = f"no answer in {_TIMEOUT_S:g} s"
+    elif has_waited and not connected.issubset(failures):
+        asked = asked._replace(advice=_BUSY, command="")
+    silent = f"no answer in {_BUSY_S if has_waited else _TIMEOUT_S:g} s"
     raise NoAnswerError(asked, [(place, failures.get(place, silent)) for place in asked.places])
 
 
@@ -120,18 +131,26 @@ def fetch(
 
 
 def _fetch(
-    place: AdminPort, path: str, body: Mapping[str, Any] | None = None, token: str | None = None
+    place: AdminPort,
+    path: str,
+    body: Mapping[str, Any] | None = None,
+    token: str | None = None,
+    on_connected: Callable[[], None] = lambda: None,
 ) -> Any:
-    status, data = _exchange(place, path, body, token)
+    status, data = _exchange(place, path, body, token, on_connected)
     if status == _WANTS_TOKEN and token is None and place.access is not None and place.access.token:
-        status, data = _exchange(place, path, body, place.access.token)
+        status, data = _exchange(place, path, body, place.access.token, on_connected)
     elif status == _WANTS_TOKEN and token is None and body is None:
         raise RefusedError(_NEEDS_TOKEN)
     return _read(status, data)
 
 
 def _exchange(
-    place: AdminPort, path: str, body: Mapping[str, Any] | None, token: str | None
+    place: AdminPort,
+    path: str,
+    body: Mapping[str, Any] | None,
+    token: str | None,
+    on_connected: Callable[[], None],
 ) -> tuple[int, bytes]:
     """Status and body of the answer. Raises RefusedError."""
     from http.client import HTTPException
@@ -146,7 +165,7 @@ def _exchange(
         headers["Authorization"] = f"Bearer {os.fsencode(token).decode('latin-1')}"
     wire = None
     try:
-        wire = connect(place, _ANSWER_S)
+        wire = connect(place, _ANSWER_S, on_connected)
         if body is None:
             wire.request("GET", path, headers=headers)
         else:

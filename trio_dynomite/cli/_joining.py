@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 from trio_dynomite.cli import _moves, _program
 from trio_dynomite.cli._nodes import settings
 from trio_dynomite.cli._ports import FIRST_PORT, are_free
-from trio_dynomite.cli._running import MISUSE, RefusedError
+from trio_dynomite.cli._running import DONE, MISUSE, RefusedError
 from trio_dynomite.model import ENGINES
 
 if TYPE_CHECKING:
@@ -26,6 +26,9 @@ def add_arguments(parser: ArgumentParser, example: str) -> None:
     parser.add_argument("--host", help="its address; default: the one from which the first seed is reached")
     parser.add_argument(
         "--base-port", metavar="N", type=int, help="its first port; default: the first free one"
+    )
+    parser.add_argument(
+        "--no-start", action="store_true", help="only write its file, for example to start it with systemd"
     )
 
 
@@ -61,12 +64,41 @@ def run(options: Namespace, place: tuple[str, str], more: dict[str, Any]) -> int
     path = Path(options.file).with_name(f"{_checked(name)}.toml")
     _write(path, Path(options.file), seeds, node | _ports(found, port) | more, engine)
     _warn_without_homes(found, place[0])
+    _check_certificates(options, settings(str(path)))
     again = _program.suggested(options, str(path))
+    if options.no_start:
+        units = " ".join([f"trio-dynomite@{node.name}" for node in settings(str(path)).nodes])
+        sys.stderr.write(
+            f"Wrote {path}. {name} copies its share when you start it:\n  {again}\nWith systemd:\n"
+            f"  systemctl enable --now --no-block {units}\n"
+        )
+        return DONE
     sys.stderr.write(f"{name} starts, and copies its share. To start it again later:  {again}\n")
     sys.stderr.flush()
     which = ["--node", name] if found.cluster.processes == 1 or "replaces" in more else ["--verbose"]
     command = [sys.executable, "-m", "trio_dynomite", str(path), *which, "--ask-for-share"]
     return os.execv(sys.executable, command)
+
+
+def _check_certificates(options: Namespace, new: "Settings") -> None:
+    """Refuse nodes without a certificate, and warn if clients would refuse one."""
+    from trio_dynomite.errors import ConfigError
+    from trio_dynomite.network.certificates import Certificates
+
+    for node in [node for node in new.nodes if new.uses_tls(node.name)]:
+        make = _program.suggested(options, "certs", "node", node.name, "--host", node.announced)
+        todo = "where the key of the CA is, and copy its two files here"
+        try:
+            certificates = Certificates(new.tls.of_node(node.name))
+        except ConfigError as error:
+            raise RefusedError(
+                f"{error}\nMake the certificate {todo}. Then try again.\n  {make}", MISUSE
+            ) from None
+        if new.serves_tls(node.name) and certificates.lacked(node.announced):
+            sys.stderr.write(
+                f"Warning: the certificate of {node.name} lacks its address, so clients will refuse it. Make"
+                f" a new one {todo}:\n  {make} --renew\n"
+            )
 
 
 def _warn_without_homes(found: "Settings", datacenter: str) -> None:
@@ -161,6 +193,7 @@ def _write(path: Path, source: Path, seeds: list[tuple[str, int]], node: dict[st
 
     from trio_dynomite.config.text import read_text
     from trio_dynomite.membership.seeds import joined
+    from trio_dynomite.storage.files import hand_over
 
     document = tomlkit.parse(read_text(source)).unwrap()
     document.setdefault("cluster", {})["seeds"] = [joined(*seed) for seed in seeds]
@@ -178,6 +211,7 @@ def _write(path: Path, source: Path, seeds: list[tuple[str, int]], node: dict[st
             return
         with open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w", encoding="utf-8") as file:
             file.write(tomlkit.dumps(document))
+        hand_over([path], source)
     except (OSError, ValueError) as why:
         raise RefusedError(f"{path} cannot be written: {why}") from None
     try:

@@ -1,5 +1,6 @@
 """What `join`, `replace`, `remove` and `rebalance` share: change the plan, and watch the moves."""
 
+import re
 import time
 from argparse import ArgumentParser, Namespace
 from collections.abc import Callable, Mapping
@@ -112,10 +113,13 @@ def progress_text(plan: Document, document: Document) -> str:
     """One line on the moves."""
     if stuck := [problem for problem in document["problems"] if problem["kind"] == "move_stuck"]:
         return f"Stuck: {stuck[0]['detail']}"
-    if not plan["slots_to_move"]:
-        return "The new owners serve; the former ones hand over the rest"
     jobs = [job for job in document["work"] if job["kind"] == "move"]
     left, size = sum([job["slots_left"] for job in jobs]), sum([job["bytes"] for job in jobs])
+    details = [problem["detail"] for problem in document["problems"] if problem["kind"] == "slots_moving"]
+    if not left and (awaited := re.search(r"The move waits for [^.]*(\.\S[^.]*)*", " ".join(details))):
+        return awaited[0]
+    if not plan["slots_to_move"]:
+        return "The new owners serve; the former ones hand over the rest"
     copying = f"; {left:,} are left to copy, {words.size(size)} received" if jobs else ""
     return f"{plan['slots_to_move']:,} slots are moving{copying}"
 

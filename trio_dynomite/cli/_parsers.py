@@ -14,7 +14,7 @@ CHECK, RESTORE, RUN = "check", "restore", "run"
 _OWN = {
     RUN: "start the nodes of this machine, as without a command",
     CHECK: "validate FILE, and print the ring and each node's share",
-    RESTORE: "replace the data of a stopped node with a backup",
+    RESTORE: "load a backup into the running cluster, or into a stopped node",
 }
 """The commands that are no modules of their own."""
 
@@ -45,6 +45,8 @@ def parse(argv: Sequence[str]) -> argparse.Namespace:
     parser = parser_of(command)
     options = parser.parse_args(argv[1:] if command else argv)
     options.command = command
+    if command == RESTORE and options.node is not None and (options.replace or options.json):
+        parser.error("--replace and --json need --cluster")
     if not command and not os.path.exists(options.file):
         from trio_dynomite.config.kinds import did_you_mean
 
@@ -105,8 +107,24 @@ def _main_parser(name: str) -> argparse.ArgumentParser:
 def _restore_parser() -> argparse.ArgumentParser:
     parser = _parser(f"{PROGRAM} {RESTORE}", _OWN[RESTORE])
     _add_common(parser)
-    parser.add_argument("--node", metavar="NAME", required=True, help="the node to restore")
-    parser.add_argument("--from", dest="source", metavar="DIR", help="default: the newest backup of NAME")
+    which = parser.add_mutually_exclusive_group(required=True).add_argument
+    which("--cluster", action="store_true", help="the running cluster; FILE may be HOST:PORT of a node")
+    which("--node", metavar="NAME", help="a stopped node with RocksDB, from a backup on its machine")
+    parser.add_argument(
+        "--from",
+        dest="source",
+        metavar="SOURCE",
+        help="a destination, or one backup in it; default: the newest at backup.destination, or of NAME",
+    )
+    parser.add_argument(
+        "--replace", action="store_true", help="with --cluster: first delete all its keys and functions"
+    )
+    parser.add_argument("--json", action="store_true", help="with --cluster: print JSON")
+    parser.epilog = (
+        f"example:\n  {PROGRAM} restore --cluster --from s3://bucket/folder\n\n"
+        "Exit codes: 0 done, 1 some keys were refused or differ, 2 wrong usage, or the backup or the\n"
+        "cluster cannot be used, 130 interrupted."
+    )
     return parser
 
 

@@ -35,7 +35,7 @@ durability = "always" # sync before the reply; "everysec" is faster, but a power
 _CLOSING = "close_on_unknown = true # workers survive a lost connection, but may exit on the error UNKNOWN\n"
 _BACKUPS = """\
 backup_every = "1d" # at midnight in UTC; each node keeps its newest two
-backup_path = {path} # copy them to another machine, too
+backup_path = {path} # lost with the machine; docs/backups.md keeps them elsewhere
 """
 _TLS = """\
 tls = "all" # encrypt the connections between nodes

@@ -2,6 +2,7 @@
 
 import socket
 import ssl
+from collections.abc import Callable
 from typing import NamedTuple
 
 from trio_dynomite.cli._running import MISUSE, RefusedError
@@ -56,7 +57,11 @@ def can_read(path: str) -> bool:
 
 
 def connect(
-    address: tuple[str, int], timeout_s: float, trusted: ssl.SSLContext, name: str = ""
+    address: tuple[str, int],
+    timeout_s: float,
+    trusted: ssl.SSLContext,
+    name: str = "",
+    on_connected: Callable[[], None] = lambda: None,
 ) -> ssl.SSLSocket:
     """Connect to a server whose certificate is for its host, or for the node `name`.
 
@@ -64,6 +69,7 @@ def connect(
     wanted = list(dict.fromkeys(filter(None, [address[0], name])))
     while True:
         wire = socket.create_connection(address, timeout_s)
+        on_connected()
         try:
             return trusted.wrap_socket(wire, server_hostname=wanted.pop(0))
         except ssl.SSLCertVerificationError as error:

@@ -1,4 +1,4 @@
-"""`trio-dynomite backup`: have the nodes make backups, wait for them, and say where they are."""
+"""`trio-dynomite backup`: back up the cluster (`_cluster_backups.py`), or each node on its own machine."""
 
 import os
 import threading
@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from trio_dynomite.admin import words
-from trio_dynomite.cli import _options
+from trio_dynomite.cli import _cluster_backups, _options
 from trio_dynomite.cli._document import Document, nodes_by_name
 from trio_dynomite.cli._http import cluster
 from trio_dynomite.cli._lines import Cell, Column, item, paragraph, table
@@ -21,7 +21,7 @@ from trio_dynomite.cli._saving import Login, Saved, save
 from trio_dynomite.cli._style import DOWN, SERVES, SIGN_COLOURS, Style
 from trio_dynomite.storage.backup_names import backups_in
 
-SUMMARY = "back up the nodes, and print the paths of the backups"
+SUMMARY = "back up the cluster, or list and verify its backups"
 
 FIELDS = ("node", "is_made", "seconds", "path", "failure")
 PASSWORD = "REDISCLI_AUTH"
@@ -35,19 +35,33 @@ def add_arguments(parser: ArgumentParser) -> None:
         "Exit codes: 0 all backups succeeded, 1 some failed, 2 wrong usage or configuration,\n"
         "3 no node answered."
     )
-    _options.add(parser, "trio-dynomite backup --node node1", codes)
+    _options.add(parser, "trio-dynomite backup --to s3://bucket/folder", codes)
     parser.add_argument(
-        "--node", metavar="NAME", action="append", help="only this node; may be repeated; default: all"
+        "--to",
+        "--from",
+        metavar="DESTINATION",
+        help="a directory that all nodes share, or s3://BUCKET/FOLDER; default: backup.destination",
     )
-    parser.add_argument("--user", metavar="NAME", help="log in as this user; default: the default user")
-    parser.add_argument(
+    instead = parser.add_mutually_exclusive_group().add_argument
+    instead("--list", action="store_true", help="only list the backups there")
+    instead("--verify", action="store_true", help="only read them, and check all their checksums")
+    local = parser.add_argument_group("Without a destination, each node makes a backup on its own machine")
+    local.add_argument("--node", metavar="NAME", action="append", help="only this node; may be repeated")
+    local.add_argument("--user", metavar="NAME", help="log in as this user; default: the default user")
+    local.add_argument(
         "--password-file", metavar="PATH", help=f"default: {PASSWORD} in the environment, then FILE"
     )
 
 
 def run(options: Namespace) -> int:
     """Run the command, and return the exit code."""
-    _, document = cluster(options)
+    if options.node and (options.to is not None or options.list or options.verify):
+        raise RefusedError("--node makes a backup on that node's machine, and takes no destination", MISUSE)
+    if options.list or options.verify:
+        return _cluster_backups.show(options)
+    place, document = cluster(options)
+    if options.to is not None or (_cluster_backups.configured(document) and not options.node):
+        return _cluster_backups.make(options, place)
     nodes = nodes_by_name(document)
     if unknown := [name for name in options.node or () if name not in nodes]:
         raise RefusedError(
@@ -167,5 +181,8 @@ def lines(saved: Sequence[Saved], paths: Mapping[str, str], width: int, style: S
     if cells and any(paths.values()):
         is_absolute = all(os.path.isabs(path) for path in paths.values())
         below = "" if is_absolute else ", relative to the node's working directory"
-        answer += ["", *paragraph(f"Each backup is on the machine of its node{below}.", width, style=style)]
+        where = (
+            f"Each backup is on the machine of its node{below}. To keep one elsewhere, add --to DESTINATION."
+        )
+        answer += ["", *paragraph(where, width, style=style)]
     return answer

@@ -210,6 +210,12 @@ def _nodes(options: Namespace, places: Paths, found: Settings | None) -> Made:
         files += pair
     new = [name for name in wanted if name not in kept]
     messages = [_made_for(new)] if new else []
+    if not options.host and (unknown := [name for name in new if name not in known]):
+        messages += [
+            f"Warning: the address of {words.names(unknown)} is unknown, so only clients on the same machine"
+            " accept the certificate. To add the address:",
+            f"  {_again(options, NODE)} {unknown[0]} --host ADDRESS --renew",
+        ]
     if kept:
         messages.append(f"{words.names(kept)}: existing certificates were kept. --renew replaces them.")
     is_spread = found is not None and len({node.announced for node in found.nodes}) > 1

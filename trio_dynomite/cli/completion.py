@@ -14,7 +14,7 @@ from trio_dynomite.cli._running import CODES, DONE
 
 SUMMARY = "print a completion script for bash, zsh or fish"
 
-_FILES = ("FILE", "PATH", "DIR")
+_FILES = ("FILE", "PATH", "DIR", "SOURCE", "DESTINATION")
 """Values of which Tab offers files."""
 _EPILOG = """to have it in every new shell, add this line to its configuration:
   ~/.bashrc                    source <(trio-dynomite completion bash)

@@ -13,7 +13,7 @@ Examples:
   trio-dynomite import --follow 10.0.0.5 db1:8102           and all changes, so that applications can move
   trio-dynomite import /var/lib/redis/dump.rdb db1:8102     from a snapshot
   trio-dynomite import /var/lib/redis/appendonlydir         from an append-only file
-  trio-dynomite import backups db1:8102                     from the backups of a cluster of any size
+  trio-dynomite import backups db1:8102                     from the backups or snapshots of single nodes
 
 Passwords can also be in the environment: SOURCE_PASSWORD, TARGET_PASSWORD.
 Keys replace those of the same name, so an interrupted import can be repeated. With --follow, a second

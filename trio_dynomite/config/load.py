@@ -9,6 +9,7 @@ import attrs
 from trio_dynomite.config import checks, ports, processes, secrets, sources
 from trio_dynomite.config.addresses import is_loopback
 from trio_dynomite.config.admin import check_admin
+from trio_dynomite.config.backup import check_backup
 from trio_dynomite.config.kinds import MEMORY, Text
 from trio_dynomite.config.nodes import NodeSettings
 from trio_dynomite.config.rocksdb import RocksDB
@@ -148,6 +149,7 @@ _CHECKS: tuple[tuple[Callable[..., Iterable[Problem]], tuple[str, ...]], ...] = 
     (checks.check_storage, ("storage", "nodes")),
     (checks.check_rocksdb, ("rocksdb",)),
     (checks.check_backups, ("rocksdb", "storage", "redis", "nodes")),
+    (check_backup, ("backup",)),
     (checks.check_memory, ("storage", "limits", "nodes")),
     (checks.check_repair, ("repair", "storage", "nodes")),
     (checks.check_servers, ("storage", "redis", "memcached", "nodes")),

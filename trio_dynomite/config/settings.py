@@ -14,6 +14,7 @@ from trio_dynomite.access.words import ALL_RIGHTS, DEFAULT
 from trio_dynomite.config import kinds
 from trio_dynomite.config.addresses import is_loopback
 from trio_dynomite.config.admin import Admin
+from trio_dynomite.config.backup import Backup
 from trio_dynomite.config.gossip import Gossip
 from trio_dynomite.config.homes import Homes
 from trio_dynomite.config.nodes import PORTS, NodeSettings, implied_shard_port, listening_address
@@ -86,6 +87,8 @@ class Storage:
     """The directory of engines on disk, in which each node has one of its own name."""
     reserve: kinds.BytesOrZero = 128 * 2**20
     """Bytes of that disk that stay free: a node refuses writes while there are fewer."""
+    warn_below: kinds.BytesOrZero | None = None
+    """`status` warns while that disk has fewer free bytes; None: a fifth of it, or a tenth of a large one."""
     snapshot_every: kinds.SecondsOrZero = 0.0
     """Between two snapshots of the memory engine; 0: none."""
     cache: kinds.Bytes = 64 * 2**20
@@ -245,6 +248,7 @@ class Settings:
     redis: Redis = field(factory=Redis)
     memcached: Memcached = field(factory=Memcached)
     rocksdb: RocksDB = field(factory=RocksDB)
+    backup: Backup = field(factory=Backup)
     timeouts: Timeouts = field(factory=Timeouts)
     limits: Limits = field(factory=Limits)
     notifications: Notifications = field(factory=Notifications)
@@ -289,9 +293,12 @@ class Settings:
 
     def uses_tls(self, name: str) -> bool:
         """Whether node `name` needs a certificate."""
+        return self.serves_tls(name) or self.peers.tls != NONE
+
+    def serves_tls(self, name: str) -> bool:
+        """Whether node `name` shows it to others than its peers."""
         node = self.node(name)
-        has_port = node.client_tls_port or node.memcached_tls_port or node.admin_tls_port
-        return bool(has_port or self.tls.ports or self.peers.tls != NONE)
+        return bool(node.client_tls_port or node.memcached_tls_port or node.admin_tls_port or self.tls.ports)
 
     @property
     def records_outlive_node(self) -> bool:

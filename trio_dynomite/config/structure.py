@@ -18,7 +18,7 @@ from cattrs.errors import (
 )
 from cattrs.gen import make_dict_structure_fn
 
-from trio_dynomite.config import admin, homes, kinds, levels, observing, security, sentinel, servers
+from trio_dynomite.config import admin, backup, homes, kinds, levels, observing, security, sentinel, servers
 from trio_dynomite.config.sources import Place, Problem
 from trio_dynomite.model import Level
 from trio_dynomite.wording import quoted_value
@@ -103,6 +103,7 @@ def _make_converter() -> Converter:
         *observing.READERS,
         *sentinel.READERS,
         *homes.READERS,
+        *backup.READERS,
     ):
         converter.register_structure_hook_func(_same(kind), _hook(read))
     converter.register_structure_hook(Level, _hook(levels.level))

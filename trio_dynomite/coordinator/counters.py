@@ -9,6 +9,8 @@ class Counters:
 
     forwarded: int = 0
     """Requests that were sent to another node."""
+    received: int = 0
+    """Requests that other nodes have sent here."""
     refused: int = 0
     """Requests that did not run, because of a limit or a level that cannot be reached."""
     read_repairs: int = 0

@@ -13,6 +13,7 @@ from pathlib import Path
 import trio
 from attrs import define, field, frozen
 
+from trio_dynomite.cluster.links.security import why_not
 from trio_dynomite.config.security import CERTIFICATE_DAYS, NONE, REQUIRED, Tls
 from trio_dynomite.errors import ConfigError, ConfigProblem
 from trio_dynomite.logs import get_logger
@@ -36,6 +37,8 @@ class Contexts:
     """For connections to other nodes. `links/security.py` checks their names."""
     expires_s: float
     """Unix time at which the first of the certificates expires."""
+    own: bytes = b""
+    """The node's certificate, in DER."""
 
 
 @define(eq=False)
@@ -83,6 +86,10 @@ class Certificates:
         """Days until the first certificate expires, given the Unix time."""
         return (self.now.expires_s - now_s) / _DAY_S
 
+    def lacked(self, host: str) -> str:
+        """Return `host` if the node's certificate is not valid for it; otherwise ""."""
+        return host if why_not(self.now.own, [host]) else ""
+
     def _warn(self, now_s: float) -> None:
         days = self.days_left(datetime.now(UTC).timestamp())
         if days < CERTIFICATE_DAYS and (not self._warned_s or now_s >= self._warned_s + _DAY_S):
@@ -97,14 +104,15 @@ class Certificates:
 def read(tls: Tls) -> Contexts:
     """Read the certificates. Raises ConfigError."""
     from cryptography import x509  # nodes without TLS do not need it
+    from cryptography.hazmat.primitives.serialization import Encoding
 
     problems = []
-    loaded: list[x509.Certificate] = []
+    loaded: dict[str, list[x509.Certificate]] = {}
     for name in ("ca", "cert", "key"):
         path = Path(getattr(tls, name))
         try:
             data = path.read_bytes()
-            loaded += x509.load_pem_x509_certificates(data) if name != "key" else []
+            loaded[name] = x509.load_pem_x509_certificates(data) if name != "key" else []
         except OSError as error:
             how = "; see `trio-dynomite certs --help`" if isinstance(error, FileNotFoundError) else ""
             problems.append(ConfigProblem(f"tls.{name}", f"{path} cannot be read: {error.strerror}{how}"))
@@ -132,8 +140,8 @@ def read(tls: Tls) -> Contexts:
     if tls.client_certificates != NONE:
         is_required = tls.client_certificates == REQUIRED
         clients.verify_mode = ssl.CERT_REQUIRED if is_required else ssl.CERT_OPTIONAL
-    expires_s = min(each.not_valid_after_utc.timestamp() for each in loaded)
-    return Contexts(clients, peers, calls, expires_s)
+    expires_s = min(each.not_valid_after_utc.timestamp() for each in (*loaded["ca"], *loaded["cert"]))
+    return Contexts(clients, peers, calls, expires_s, loaded["cert"][0].public_bytes(Encoding.DER))
 
 
 def _no_password() -> str:

@@ -49,6 +49,8 @@ WARNINGS = {
     "snapshot.given_up": "send only one signal to stop a node",
     "snapshot.refused": "check cluster.partitioner and the disk",
     "backup.failed": _CHECK_DISK,
+    "cluster_backup.failed": "check the destination and the nodes, and run `trio-dynomite backup`",
+    "cluster_backup.not_pruned": "permit the nodes to delete objects, or delete old backups yourself",
     "memcached.flush_failed": "repeat flush_all",
     "storage server not connected": "check that the server runs, and its address and password",
     "storage server crashed": _CHECK_SERVER,

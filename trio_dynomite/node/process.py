@@ -8,6 +8,7 @@ owns a socket, a file or a kind of work for as long as it runs. The work itself 
 
 from __future__ import annotations
 
+import os
 import random
 import secrets
 import sys
@@ -20,9 +21,12 @@ import trio
 from attrs import define, field
 
 from trio_dynomite import __version__, logs
+from trio_dynomite.admin.advice import KUBERNETES, SYSTEMD
 from trio_dynomite.admin.draining import drain, left_behind
 from trio_dynomite.admin.observer import Observer
 from trio_dynomite.admin.task import AdminTask
+from trio_dynomite.backup.sending import Sender
+from trio_dynomite.backup.service import ClusterBackups
 from trio_dynomite.cluster.hints.keeper import HintKeeper
 from trio_dynomite.cluster.hints.task import HintTask
 from trio_dynomite.cluster.links.security import Security
@@ -55,9 +59,11 @@ from trio_dynomite.node.listeners import Listeners
 from trio_dynomite.node.raw import RawNode, assemble
 from trio_dynomite.node.services import Services, unless_set
 from trio_dynomite.node.sockets import make_hub
+from trio_dynomite.server.answers.info.node import resident_bytes
 from trio_dynomite.server.listener import endpoint
 from trio_dynomite.server.native import core_of
 from trio_dynomite.server.server import Server
+from trio_dynomite.storage.files import disk_space
 from trio_dynomite.storage.last_run import update_write_counter
 from trio_dynomite.storage.start import NOTE_S
 
@@ -67,7 +73,7 @@ if TYPE_CHECKING:
     from trio_dynomite.storage.rocksdb.backups import Series
     from trio_dynomite.storage.rocksdb.syncing import Syncing
     from trio_dynomite.storage.rocksdb.tidying import Tidying
-    from trio_dynomite.storage.saving import OnSaved
+    from trio_dynomite.storage.saving import OnSaved, Saver
     from trio_dynomite.storage.servers.managed import ManagedServer
     from trio_dynomite.storage.snapshotter import Snapshotter
 
@@ -106,6 +112,7 @@ class NodeProcess:
     """Of a RocksDB."""
     backups: Series | None = field(init=False)
     """Of a RocksDB or a Redis."""
+    cluster_backups: ClusterBackups = field(init=False)
     services: Services = field(init=False)
     """All tasks of the running node."""
     supervisors: Supervisors = field(init=False)
@@ -125,6 +132,7 @@ class NodeProcess:
     """The peers that lack data which ends with this process."""
 
     def __attrs_post_init__(self) -> None:
+        startup_bytes = resident_bytes()  # without the keys of a snapshot
         self.raw = raw = assemble(
             self.settings,
             self.name,
@@ -154,8 +162,26 @@ class NodeProcess:
         raw.on_state, coordinator.cluster.recognition.on_taken = self._on_state, self._on_taken
         coordinator.moves.on_map = self._on_map
         self._make_gossip()
-        observer = Observer(self.server, self._turn)
-        self.admin = AdminTask(observer, lambda: drain(coordinator, self.hub.turn), self.certificates)
+        observer = Observer(self.server, self._turn, _platform(self.name))
+        server.cpu_s, server.statistics.startup_bytes = time.process_time, startup_bytes
+        if uses_files(settings):
+            server.disk_space = partial(disk_space, store_factory.folder_of(settings, self.name))
+        self._make_cluster_backups()
+        drain_node = partial(drain, coordinator, self.hub.turn)
+        self.admin = AdminTask(observer, drain_node, self.certificates, self.cluster_backups)
+
+    def _make_cluster_backups(self) -> None:
+        settings, coordinator = self.settings, self.coordinator
+
+        def saver() -> Saver:
+            return self.server.snapshots or store_factory.make_saver(settings, coordinator, self._turn)
+
+        folder = store_factory.folder_of(settings, f"{self.name}.sending")
+        sender = Sender(coordinator, self._turn, saver, folder, settings.backup.rate)
+        self.cluster_backups = backups = ClusterBackups(settings, sender, log_event)
+        self.server.troubles.reasons["cluster_backup_fails"] = backups.why_failing
+        self.server.troubles.reasons["cluster_backup_old"] = backups.why_old
+        self.server.backup_time = backups.newest_s
 
     def _make_storage(self) -> StorageSession | None:
         """Make the session with the storage server, if the node has one."""
@@ -181,6 +207,9 @@ class NodeProcess:
             self.certificates = certificates = self.certificates or Certificates(settings.tls)
             server.certificate_days = certificates.days_left
             server.troubles.reasons["certificates_unused"] = lambda: certificates.failure
+            if settings.serves_tls(self.name):
+                host = settings.node(self.name).announced
+                server.troubles.reasons["certificate_lacks_host"] = lambda: certificates.lacked(host)
         node, cluster = self.coordinator.node, self.coordinator.cluster
         security = Security(settings=settings.peers, place=node.place)
         self.handshakes = Handshakes(self.hub)
@@ -313,6 +342,8 @@ class NodeProcess:
             start_soon("disk tidying", tidying.run)
         if self.backups is not None:
             start_soon("backups", self.backups.run)
+        start_soon("backup leading", self.cluster_backups.run)
+        start_soon("backup sending", self.cluster_backups.sender.run)
         if self.certificates is not None:
             start_soon("client handshakes", self.handshakes.run)
             start_soon("peer handshakes", self.peer_handshakes.run)
@@ -472,6 +503,13 @@ class NodeProcess:
             "tls_handshakes_dropped": lambda: handshakes.dropped,
             "tls_certificate_expires": lambda: int(certificates.now.expires_s),
         }
+
+
+def _platform(name: str) -> str:
+    """Our chart names a node after its pod, and our unit asks for notifications."""
+    if "KUBERNETES_SERVICE_HOST" in os.environ and os.environ.get("POD_NAME") == name:
+        return KUBERNETES
+    return SYSTEMD if "NOTIFY_SOCKET" in os.environ else ""
 
 
 async def _end_as_second(reason: str) -> None:

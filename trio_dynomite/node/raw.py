@@ -35,6 +35,7 @@ from trio_dynomite.server.answers.table import ANSWERS
 from trio_dynomite.server.leaving import Leaving
 from trio_dynomite.server.lua import recall_libraries
 from trio_dynomite.server.native import native_server
+from trio_dynomite.server.report import report
 from trio_dynomite.server.sentinel.port import SentinelPort
 from trio_dynomite.server.server import Server
 
@@ -174,6 +175,7 @@ def assemble(
 
         server.session_kind = PassthroughSession
     listing.listen(server)
+    report.listen(server)
     server.native = native_server(server)
     if server.native is not None:
         server.native.core.shortcut = shortcuts.answer

@@ -10,6 +10,7 @@ import math
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
+from importlib.util import find_spec
 from operator import attrgetter
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -19,9 +20,10 @@ import attrs
 from trio_dynomite.cluster.hints.folder import DiskFolder
 from trio_dynomite.cluster.hints.keeper import HintKeeper
 from trio_dynomite.config import Settings, kinds
+from trio_dynomite.config.checks import install_command
 from trio_dynomite.config.servers import NO_FILE
 from trio_dynomite.coordinator.coordinator import Coordinator
-from trio_dynomite.errors import ConfigError, ConfigProblem, DynomiteError
+from trio_dynomite.errors import BackupError, ConfigError, ConfigProblem, DynomiteError
 from trio_dynomite.native import compiled
 from trio_dynomite.network.hub.clock import wall_ms
 from trio_dynomite.node import allocator
@@ -43,6 +45,7 @@ from trio_dynomite.storage.members_file import (
     last_members,
     remember_members,
 )
+from trio_dynomite.storage.saving import Saver, Turn
 from trio_dynomite.storage.start import BEHIND, COMPLETE, WRITTEN
 from trio_dynomite.storage.store import Store
 from trio_dynomite.topology.partitioner import Partitioner
@@ -242,12 +245,12 @@ def make_keeper(settings: Settings, coordinator: Coordinator) -> HintKeeper | No
     return keeper
 
 
-def make_snapshotter(
-    settings: Settings, coordinator: Coordinator, turn: Callable[[Callable[[], None]], object]
-) -> Snapshotter | None:
+def make_snapshotter(settings: Settings, coordinator: Coordinator, turn: Turn) -> Snapshotter | None:
     """Make the task for snapshots; None if they are turned off."""
-    if not settings.storage.snapshot_every:
-        return None
+    return _snapshotter(settings, coordinator, turn) if settings.storage.snapshot_every else None
+
+
+def _snapshotter(settings: Settings, coordinator: Coordinator, turn: Turn) -> Snapshotter:
     from trio_dynomite.storage.snapshotter import Snapshotter
 
     return Snapshotter(
@@ -278,7 +281,7 @@ def syncs_later(settings: Settings) -> bool:
 
 
 def make_disk_tasks(
-    settings: Settings, coordinator: Coordinator, turn: Callable[[Callable[[], None]], object]
+    settings: Settings, coordinator: Coordinator, turn: Turn
 ) -> tuple[Syncing, Tidying] | None:
     """Make the tasks for the node's RocksDB; None if it has none."""
     if settings.storage.engine != kinds.ROCKSDB:
@@ -292,9 +295,7 @@ def make_disk_tasks(
     return Syncing(store, turn), Tidying(store.disk)
 
 
-def make_backups(
-    settings: Settings, coordinator: Coordinator, turn: Callable[[Callable[[], None]], object]
-) -> Series | None:
+def make_backups(settings: Settings, coordinator: Coordinator, turn: Turn) -> Series | None:
     """Make the task for backups. A Redis has one only if they are scheduled, since they need rocksdict."""
     if settings.storage.engine == kinds.ROCKSDB:
         from trio_dynomite.storage.rocksdb.backups import Backups
@@ -304,6 +305,21 @@ def make_backups(
         return Backups(store=coordinator.store, **_series(settings, coordinator, turn))
     if settings.storage.engine != kinds.REDIS or settings.is_passthrough or not settings.rocksdb.backup_every:
         return None
+    return _copies(settings, coordinator, turn)
+
+
+def make_saver(settings: Settings, coordinator: Coordinator, turn: Turn) -> Saver:
+    """Make what copies a store that has no snapshots or backups of its own. Raises BackupError."""
+    if settings.storage.engine == kinds.MEMORY:
+        return _snapshotter(settings, coordinator, turn)
+    if settings.storage.engine != kinds.REDIS or settings.is_passthrough:
+        raise BackupError("memcached and a pass-through cache have no backups")
+    if find_spec("rocksdict") is None:
+        raise BackupError(f"backups of a Redis need the package rocksdict: {install_command('rocksdict')}")
+    return _copies(settings, coordinator, turn)
+
+
+def _copies(settings: Settings, coordinator: Coordinator, turn: Turn) -> Series:
     from trio_dynomite.storage.rocksdb.copying import Copies
 
     return Copies(
@@ -315,9 +331,7 @@ def make_backups(
     )
 
 
-def _series(
-    settings: Settings, coordinator: Coordinator, turn: Callable[[Callable[[], None]], object]
-) -> dict[str, Any]:
+def _series(settings: Settings, coordinator: Coordinator, turn: Turn) -> dict[str, Any]:
     """Return the arguments that all backups have."""
     return {
         "folder": backups_of(settings, coordinator.node.name),

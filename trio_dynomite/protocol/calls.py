@@ -553,6 +553,68 @@ class TakeHomeStep(NodeCall):
     cluster_map: bytes
 
 
+# Backups of the cluster (`backup/`)
+
+
+class SentPart(Fields):
+    """Answers `SendPart`."""
+
+    result: bytes = b""
+    """JSON, once the job is done."""
+    failure: str = ""
+    doing: str = ""
+    """What the node does before it sends."""
+    done: int = 0
+    total: int = 0
+    sent: int = 0
+    """All three count bytes."""
+    unread: list[str] = []
+    """The datacenters that it could not read."""
+
+
+class SendPart(NodeCall):
+    """Asks a node for its part of a backup, or first for the commit logs that it has."""
+
+    name, answer_form = b"send part", SentPart
+    backup: str
+    destination: str
+    ring_digest: int
+    is_commit_log: bool
+
+
+class BackupRun(Fields):
+    """A backup that was asked for. It has ended when it has a name or a failure."""
+
+    id: str
+    destination: str
+    name: str = ""
+    failure: str = ""
+    doing: str = "waits for another backup"
+    nodes: list[str] = []
+    keys: int = 0
+    bytes: int = 0
+    done_bytes: int = 0
+    sent_bytes: int = 0
+    seconds: float = 0.0
+    unread: list[str] = []
+
+
+class LedBackups(Fields):
+    """Answers `AskBackups`."""
+
+    destination: str
+    """That of the node's settings."""
+    runs: list[BackupRun]
+
+
+class AskBackups(NodeCall):
+    """Asks for the backups that a node leads. With `run`, it begins one under that id."""
+
+    name, answer_form = b"backups", LedBackups
+    run: str = ""
+    destination: str = ""
+
+
 # Uncommitted tails (`coordinator/replication/tails.py`).
 # These calls need `Ability.QUORUM_FRAMES`. A node that cannot tell yet answers None.
 

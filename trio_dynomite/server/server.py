@@ -41,7 +41,6 @@ from trio_dynomite.server.pause import Pause
 from trio_dynomite.server.peer_users import PeerUsers
 from trio_dynomite.server.permission import share
 from trio_dynomite.server.pubsub import PubSub
-from trio_dynomite.server.report import report
 from trio_dynomite.server.report.troubles import Troubles
 from trio_dynomite.server.report.work import Work
 from trio_dynomite.server.sentinel.choice import Sentinel
@@ -99,6 +98,12 @@ class Server:
     """The problems of this node."""
     certificate_days: Callable[[float], float] = lambda now_s: inf
     """Given the Unix time: days until a certificate of this node expires."""
+    disk_space: Callable[[], tuple[int, int] | None] = lambda: None
+    """Returns the free and all bytes of the disk with its data; None if it keeps none in files."""
+    cpu_s: Callable[[], float] = lambda: 0.0
+    """Returns the CPU time of the process."""
+    backup_time: Callable[[], float] = lambda: 0.0
+    """As `Usage.backup_time`; 0 if unknown."""
     _logs_foreign_s: float = 0.0
     """Monotonic time from which on a foreign protocol is logged again."""
     touched: list[Outbox] = field(factory=list)
@@ -172,7 +177,6 @@ class Server:
         self.notifications.listen()
         self.tracking = TrackingTable(self)
         self.work, self.troubles = Work(self.coordinator), Troubles(self)
-        report.listen(self)
         self._ids = ClientIds(self.coordinator)
         self.pause = Pause(self)
         self.homes = Homeward(self.coordinator, self.coordinator.homes.routing, self.clients, self.after)

@@ -57,6 +57,11 @@ def why_no_newest(folder: Path) -> str | None:
 
 
 def next_backup(folder: Path, now_ms: int) -> Path:
-    """Return the path for a new backup. It sorts after the others, even if a clock was ahead."""
-    time_ms = max([now_ms, *[(time_in(path.name) or 0) + 1 for path in backups_in(folder)]])
-    return folder / f"{(_EPOCH + time_ms * _MS).strftime(_FORMAT)[:-4]}Z"
+    """Return the path for a new backup."""
+    return folder / name_after([path.name for path in backups_in(folder)], now_ms)
+
+
+def name_after(names: Iterable[str], now_ms: int) -> str:
+    """Return the name for a new backup. It sorts after the others, even if a clock was ahead."""
+    time_ms = max([now_ms, *[(time_in(name) or 0) + 1 for name in names]])
+    return f"{(_EPOCH + time_ms * _MS).strftime(_FORMAT)[:-4]}Z"

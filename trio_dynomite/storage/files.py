@@ -25,6 +25,16 @@ def free_bytes(folder: Path) -> int:
     return system.f_bavail * system.f_frsize
 
 
+def disk_space(folder: Path) -> tuple[int, int] | None:
+    """Return the free and all bytes of a folder's disk, as `df` counts them; None if it cannot be asked."""
+    try:
+        system = os.statvfs(folder)
+    except OSError:
+        return None
+    usable = system.f_blocks - system.f_bfree + system.f_bavail
+    return system.f_bavail * system.f_frsize, usable * system.f_frsize
+
+
 @define(eq=False)
 class WholeFile:
     """A file that is being written. All methods but `abort` may raise OSError."""
@@ -86,6 +96,14 @@ def is_being_written(path: Path) -> bool:
 
 def _beside(path: Path) -> Path:
     return path.with_name(path.name + ".tmp")
+
+
+def hand_over(paths: Iterable[Path], *models: Path) -> None:
+    """If root has made files for a node, give them to the first other owner of a model. Raises OSError."""
+    owner = next((facts for facts in map(os.stat, models) if facts.st_uid), None)
+    if owner is not None and not os.geteuid():
+        for path in paths:
+            os.chown(path, owner.st_uid, owner.st_gid, follow_symlinks=False)
 
 
 def sync_folder(path: Path) -> None:

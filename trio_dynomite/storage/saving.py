@@ -8,6 +8,7 @@ from __future__ import annotations
 import math
 import time
 from collections.abc import Callable
+from pathlib import Path
 from typing import Any, ClassVar
 
 import trio
@@ -15,6 +16,8 @@ from attrs import define, field
 
 OnSaved = Callable[[str | None], None]
 """Called at the end of a save with the error, or None."""
+Turn = Callable[[Callable[[], None]], object]
+"""Runs a function in a turn of the hub."""
 _PATIENCE_S = 60.0
 
 
@@ -26,8 +29,7 @@ class Saver:
     """The name of a copy in the log."""
     failures: ClassVar[type[Exception]]
     """Exceptions that end only this copy."""
-    turn: Callable[[Callable[[], None]], object]
-    """Runs a function in a turn of the hub."""
+    turn: Turn
     log: Callable[..., None]
     every_s: float = math.inf
     """Time between copies that nobody asked for."""
@@ -45,6 +47,7 @@ class Saver:
     """The longest time for which a copy blocked the node."""
     _waiting: trio.CancelScope = field(factory=trio.CancelScope)
     _callbacks: list[OnSaved] = field(factory=list)
+    _one_at_a_time: trio.Lock = field(factory=trio.Lock)
 
     @property
     def is_busy(self) -> bool:
@@ -54,6 +57,15 @@ class Saver:
     async def make(self, time_ms: int) -> dict[str, Any]:
         """Make a copy or raise one of `failures`. Return facts for the log."""
         raise NotImplementedError
+
+    async def write_into(self, folder: Path) -> None:
+        """Write the files of a copy into a directory that does not exist yet."""
+        raise NotImplementedError
+
+    async def copy_into(self, folder: Path) -> None:
+        """Make a copy for a backup of the cluster. It counts as none of the node's own."""
+        async with self._one_at_a_time:
+            await self.write_into(folder)
 
     def is_overdue(self, now_ms: int, started_ms: int) -> bool:
         """Whether the newest copy is much older than it should be, on a node that started then."""
@@ -91,7 +103,8 @@ class Saver:
         self.is_running, self.began_s = True, time.monotonic()
         time_ms = time.time_ns() // 1_000_000
         try:
-            facts = await self.make(time_ms)
+            async with self._one_at_a_time:
+                facts = await self.make(time_ms)
             self.failure, self.saved_ms = None, time_ms
             self.saves += 1
             self.log(f"{self.what}.made", **facts, seconds=round(time.monotonic() - self.began_s, 2))

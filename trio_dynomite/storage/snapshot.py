@@ -238,27 +238,43 @@ def load(read: Callable[[int], bytes], store: Store, partitioner: str) -> dict[s
     """Read a snapshot into an empty store, and return its facts. `read` returns the next bytes of the file.
 
     Raises SnapshotError if the snapshot is damaged or of another kind; the store may be incomplete then."""
+    facts = first_facts(read, partitioner)
+    for page in pages(read, facts):
+        merge_page(store, *page)
+    store.is_restored, store.start = True, store.start.behind_if(not facts.get("is_last", True))
+    store.metadata.load({item: facts.get(item.value, b"") for item in Item})
+    return facts
+
+
+def first_facts(read: Callable[[int], bytes], partitioner: str | None = None) -> dict[str, Any]:
+    """Read the start of a snapshot, which must have this partitioner if any. Raises SnapshotError."""
     if read(len(MARK)) != MARK:
         raise SnapshotError("it is no snapshot of this version")
-    frames = _frames(read)
-    facts: dict[str, Any] = next(frames, {})
-    mine, theirs = (FORMAT, partitioner), (facts.get("format"), facts.get("partitioner"))
-    if facts and mine != theirs:
+    facts: dict[str, Any] = next(frames(read), {})
+    if not facts:
+        raise SnapshotError("its end is missing")
+    theirs = facts.get("format"), facts.get("partitioner")
+    if (mine := (FORMAT, partitioner or theirs[1])) != theirs:
         raise ForeignSnapshotError(f"it is of format and partitioner {theirs}, not {mine}")
+    return facts
+
+
+def pages(read: Callable[[int], bytes], facts: dict[str, Any]) -> Iterator[list[Any]]:
+    """Read the frames of slots, and then bring `facts` up to date. Raises SnapshotError."""
     count = 0
-    for body in frames:
+    for body in frames(read):
         if isinstance(body, dict):
             if body["records"] != count or read(1):
                 raise SnapshotError("it has more or fewer records than it says")
             facts |= {name: value for name, value in body.items() if name != "records"}
-            store.is_restored, store.start = True, store.start.behind_if(not facts.get("is_last", True))
-            store.metadata.load({item: facts.get(item.value, b"") for item in Item})
-            return facts
-        count += _merge(store, *body)
+            return
+        count += len(body[2]) // 2
+        yield body
     raise SnapshotError("its end is missing")
 
 
-def _frames(read: Callable[[int], bytes]) -> Iterator[Any]:
+def frames(read: Callable[[int], bytes]) -> Iterator[Any]:
+    """Read the next frames. One that came in parts is whole. Raises SnapshotError."""
     parts: list[bytes] = []
     while head := read(_HEAD.size):
         if len(head) < _HEAD.size:
@@ -276,7 +292,8 @@ def _frames(read: Callable[[int], bytes]) -> Iterator[Any]:
         yield body
 
 
-def _merge(store: Store, slot: int, numbers: dict[str, bytes], page: list[bytes]) -> int:
+def merge_page(store: Store, slot: int, numbers: dict[str, bytes], page: list[bytes]) -> None:
+    """Put the frame of a slot into a store that has the earlier ones."""
     if _FLUSHED in numbers:
         store.flush(slot, slot, unpack(numbers[_FLUSHED]))
         store.newest, store.was_flushed = max(store.newest, store.flush_stamps[slot]), False
@@ -293,4 +310,3 @@ def _merge(store: Store, slot: int, numbers: dict[str, bytes], page: list[bytes]
         elif key in store.records[slot]:
             store.forget(slot, key)
         store.newest = max(store.newest, newest(record))
-    return len(page) // 2

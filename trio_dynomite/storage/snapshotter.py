@@ -111,15 +111,21 @@ class Snapshotter(Saver):
         while True:
             while must_wait():
                 await trio.sleep(_PAUSE_S)
-            if size := await self._write(time_ms, must_wait):
+            size, state = await self._write(self.folder, time_ms, must_wait)
+            if size:
                 if self.store.health.members_failure:  # the disk works again
                     self.store.metadata.keep_members(self.store.metadata.members)
-                self._size = size
+                self._size, self._saved = size, state
                 return {"bytes": size}
 
-    async def _write(self, time_ms: int, must_wait: Callable[[], bool]) -> int:
-        """Return the size of the file, or 0 if its moment was a bad one."""
-        file, watched = WholeFile(self.folder / SNAPSHOT), self.store.watched
+    async def write_into(self, folder: Path) -> None:
+        """As in `Saver`."""
+        await trio.Path(folder).mkdir(parents=True)
+        await self._write(folder, time.time_ns() // 1_000_000, lambda: False)
+
+    async def _write(self, folder: Path, time_ms: int, must_wait: Callable[[], bool]) -> tuple[int, object]:
+        """Return the size of the file, or 0 if its moment was a bad one; and the `_state` in it."""
+        file, watched = WholeFile(folder / SNAPSHOT), self.store.watched
         try:
             if not self._is_last:  # no turn runs during the last one
                 self.turn(self.store.list_unsaved)
@@ -128,7 +134,7 @@ class Snapshotter(Saver):
             while made := self._slice(pieces):
                 if watched.unsaved is None and state is None:  # its moment was in this slice
                     if must_wait():
-                        return 0
+                        return 0, None
                     state = self._state()
                 unwritten.append(b"".join(made))
                 if sum(map(len, unwritten)) < _WRITE_BYTES and time.perf_counter() < until_s:
@@ -138,8 +144,7 @@ class Snapshotter(Saver):
                     unwritten, until_s = list[bytes](), time.perf_counter() + _STAY_S
             await trio.to_thread.run_sync(file.write, b"".join(unwritten))
             await trio.to_thread.run_sync(file.finish)
-            self._saved = state
-            return file.size
+            return file.size, state
         finally:
             watched.unsaved = None
             file.abort()

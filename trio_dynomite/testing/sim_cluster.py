@@ -26,8 +26,10 @@ from trio_dynomite.admin.health import why_not_ready
 from trio_dynomite.config.load import KEYS
 from trio_dynomite.config.nodes import NodeSettings
 from trio_dynomite.config.settings import Settings, UserSettings
+from trio_dynomite.coordinator.catching_up import CatchUp
 from trio_dynomite.membership.seeds import ListedSeeds
 from trio_dynomite.model import Level
+from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.testing import sim_admin
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.machine import Machine, Storage
@@ -219,6 +221,15 @@ class SimCluster:
 
         A refusal has the field `error`. So has a request that is still open after `within_s`."""
         return sim_admin.post(self._node(node), path, fields, within_s)
+
+    def catch_up(self, node: str) -> CatchUp:
+        """Let a node read the other replicas as before its part of a backup, until it ends or lacks some."""
+        running = self._node(node)
+        catch_up = CatchUp(running.coordinator, range(SLOTS), is_reading=True)
+        while catch_up.is_reading:
+            running.turn(catch_up.go_on)
+            self.wait(0.01)
+        return catch_up
 
     def back_up(self, node: str) -> bytes:
         """Return a backup of a node."""

@@ -23,6 +23,8 @@ class Step:
     """The next epoch, if there is one."""
     obstacle: str = ""
     """Why the move does not go on by itself."""
+    awaited: str = ""
+    """What has to end before it does."""
 
 
 def to_ask(cluster_map: ClusterMap) -> list[str]:
@@ -46,7 +48,8 @@ def next_step(cluster_map: ClusterMap, progress: Mapping[str, Progress], down: C
                     [replace(share, previous=share.tokens) for share in cluster_map.shares]
                 )
             )
-        return Step(obstacle=_obstacle(takers, progress))
+        behind = [name for name in takers if name in progress and not progress[name].has_all_data]
+        return Step(obstacle=_obstacle(takers, progress), awaited=_to(behind, "read the last writes"))
     leavers = [share.name for share in _emptied(cluster_map)]
     if gone := [name for name in leavers if (progress[name].is_empty if name in progress else name in down)]:
         return Step(cluster_map.without(gone))
@@ -60,7 +63,16 @@ def next_step(cluster_map: ClusterMap, progress: Mapping[str, Progress], down: C
             )
         awaited += takers
     obstacle = _obstacle(awaited, progress) or _obstacle(leavers, progress, "let it connect, or stop it")
-    return Step(obstacle=obstacle or next(map(why_incomplete, cluster_map.incomplete), ""))
+    behind = [name for name in awaited if name in progress and not progress[name].has_copied]
+    return Step(
+        obstacle=obstacle or next(map(why_incomplete, cluster_map.incomplete), ""),
+        awaited=_to(behind, "copy and compare the new slots")
+        or _to(leavers, "hand over the last keys and hints"),
+    )
+
+
+def _to(names: list[str], do: str) -> str:
+    return f"{', '.join(sorted(set(names)))} to {do}" if names else ""
 
 
 def _switched(cluster_map: ClusterMap) -> list[Place]:

@@ -21,6 +21,19 @@ tlsSecret: ""
 # Further variables of the nodes, as in a pod's `env`: for passwords that `settings` name with `env`.
 env: []
 
+# Backups of the whole cluster (docs/containers.md). They are off without a destination or a claim.
+backup:
+  destination: "" # such as s3://bucket/folder
+  existingClaim: "" # instead: a volume claim that all pods can mount (ReadWriteMany)
+  every: 1d
+  keep: 7
+  # A secret whose keys become variables of the nodes: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_DEFAULT_REGION,
+  # and AWS_ENDPOINT_URL for other storage than Amazon's.
+  existingSecret: ""
+
+# The service account of the pods, if that gives them access to the bucket.
+serviceAccountName: ""
+
 # Listen on IPv6 as well as IPv4. Needed if pods have IPv6 addresses.
 ipv6: false
 

@@ -3,6 +3,7 @@
 from typing import Any
 
 import pytest
+from attrs import evolve
 
 from trio_dynomite.admin.advice import ADVICE
 from trio_dynomite.admin.problems import Settings, find_problems, status_of
@@ -189,7 +190,7 @@ def test_every_problem_kind_has_its_detail_and_advice_in_whole_sentences(kind: s
     trouble = Trouble(kind, NOW - 90_000, ["b1"], "it broke", 2.0)
     (problem,) = find_problems(document(), {"a1": [trouble]}, SETTINGS)
     named = {"nodes_leaving": "b1", "nodes_left": "b1", "home_unknown": "it broke", "home_taken": "it broke"}
-    assert kind == "homes_unchosen" or named.get(kind, "a1") in problem["text"]
+    assert kind.startswith(("homes_unchosen", "cluster_")) or named.get(kind, "a1") in problem["text"]
     assert problem["detail"].endswith(".")
     assert problem["advice"].endswith(":" if problem["command"] else ".")
 
@@ -270,3 +271,35 @@ def test_mixed_versions_are_a_notice_that_names_the_nodes() -> None:
 def test_the_version_of_a_node_that_is_down_does_not_count() -> None:
     nodes = [node("a1", "a"), down("b1", "b", version="0.1.0"), node("c1", "c")]
     assert [problem["kind"] for problem in find_problems(document(nodes), {}, SETTINGS)] == ["node_down"]
+
+
+@pytest.mark.parametrize(
+    ("platform", "command"),
+    [
+        ("", "trio-dynomite --node b1"),
+        ("systemd", "systemctl start trio-dynomite@b1"),
+        ("kubernetes", "kubectl describe pod b1"),
+    ],
+)
+def test_the_command_for_a_down_node_fits_the_platform(platform, command):
+    found = find_problems(
+        document([node("a1", "a"), down("b1", "b")]), {}, evolve(SETTINGS, platform=platform)
+    )
+
+    assert only(found, "node_down")["command"] == command
+
+
+@pytest.mark.parametrize(
+    ("kind", "engine", "words"),
+    [
+        ("disk_full", "rocksdb", ("MISCONF", "rocksdb.backup_path")),
+        ("memory_full", "memory", ("OOM", "limits.max_memory")),
+        ("memory_full", "redis", ("OOM", "its storage server")),
+    ],
+)
+def test_advice_fits_the_engine_and_names_the_error_of_clients(kind, engine, words):
+    found = find_problems(
+        document([node("a1", "a", engine=engine)]), {"a1": [Trouble(kind, NOW, reason="x")]}, SETTINGS
+    )
+
+    assert all([word in only(found, kind)["advice"] for word in words])

@@ -16,7 +16,7 @@ from trio_dynomite.cli import _http, _parsers
 def test_cli_prefers_the_status_of_a_node_that_does_not_wait_for_its_storage(
     monkeypatch: pytest.MonkeyPatch, states: dict[str, str], chosen: str
 ) -> None:
-    def document(name: str, path: str) -> dict[str, object]:
+    def document(name: str, path: str, **_: object) -> dict[str, object]:
         return {"answered_by": name, "nodes": [{"name": name, "state": states[name]}]}
 
     monkeypatch.setattr(_http, "_fetch", document)
@@ -30,7 +30,7 @@ def test_cli_prefers_the_status_of_a_node_that_does_not_wait_for_its_storage(
 def test_cli_prefers_the_status_of_a_node_that_the_cluster_has_accepted(
     monkeypatch: pytest.MonkeyPatch, asked: str, chosen: str
 ) -> None:
-    def document(name: str, path: str) -> dict[str, object]:
+    def document(name: str, path: str, **_: object) -> dict[str, object]:
         return {
             "answered_by": name,
             "nodes": [{"name": name, "state": "INIT" if name == "opening" else "NORMAL"}],
@@ -43,7 +43,7 @@ def test_cli_prefers_the_status_of_a_node_that_the_cluster_has_accepted(
 
 def advised(monkeypatch: pytest.MonkeyPatch, problem: dict[str, object], **options: object) -> str:
     monkeypatch.setenv("DYNOMITE_RUN_AS", "../run")
-    monkeypatch.setattr(_http, "_fetch", lambda *_: {"problems": [problem]})
+    monkeypatch.setattr(_http, "_fetch", lambda *_, **__: {"problems": [problem]})
     _, document = _http.ask(Mock(places=["a"], options=Namespace(**options)), "/api/cluster")
     return str(document["problems"][0]["command"])
 

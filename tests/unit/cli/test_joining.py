@@ -50,3 +50,21 @@ def test_new_node_on_redis_gets_no_read_repair(typed: Typed, monkeypatch, tmp_pa
 
     assert code == 0, errors
     assert settings("new.toml").repair.read_chance == 0
+
+
+def test_join_names_the_command_for_a_certificate_with_the_new_address(typed: Typed, monkeypatch, tmp_path):
+    head = 'cluster.seeds = []\naccess.allow_unprotected = true\ntls.ports = ["client_port"]\n'
+    (tmp_path / "cluster.toml").write_text(head + toml(0, 0))
+    monkeypatch.chdir(tmp_path)
+    typed("certs", "init")
+    words = ("join", "127.0.0.1:101", "--rack", "r1", "--name", "new", "--host", "127.0.0.9", "--no-start")
+
+    code, _, errors = typed(*words, "--base-port", "7000")
+    assert (code, "certs node new --host 127.0.0.9" in errors) == (2, True)
+
+    assert "Warning: the address of new is unknown" in typed("certs", "node", "new")[1]
+    code, _, errors = typed(*words, "--base-port", "7000")
+    assert (code, "certs node new --host 127.0.0.9 --renew" in errors) == (0, True)
+
+    typed("certs", "node", "new", "--host", "127.0.0.9", "--renew")
+    assert "Warning" not in typed(*words, "--base-port", "7000")[2]

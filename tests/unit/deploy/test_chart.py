@@ -124,3 +124,19 @@ def test_upgrade_moves_slots_before_scale_in_and_after_scale_out(
 ) -> None:
     found = hooks(tmp_path, racks, pods)
     assert found == {f"{when}-upgrade": steps for when, steps in expected.items()}
+
+
+def test_the_values_of_backups_reach_the_nodes(tmp_path: Path) -> None:
+    objects = render(
+        backup={"existingClaim": "shared", "existingSecret": "s3"}, settings={"backup": {"keep": 3}}
+    )
+    pod, backup = (
+        objects["StatefulSet/db-rack1"]["spec"]["template"]["spec"],
+        settings_of(objects, tmp_path).backup,
+    )
+
+    assert (backup.destination, backup.every, backup.keep) == ("/backups", 86400, 3)
+    assert {"name": "backups", "persistentVolumeClaim": {"claimName": "shared"}} in pod["volumes"]
+    assert {"name": "backups", "mountPath": "/backups"} in pod["containers"][0]["volumeMounts"]
+    assert pod["containers"][0]["envFrom"] == [{"secretRef": {"name": "s3"}}]
+    assert settings_of(render(), tmp_path).backup.destination is None

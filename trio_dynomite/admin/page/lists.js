@@ -10,16 +10,20 @@ const STALE_S = 10;
 
 const $ = id => document.getElementById(id);
 
+const diskUsed = node => (node.disk_bytes ? 1 - node.disk_free_bytes / node.disk_bytes : null);
+
 /** Each column, and what it is sorted by. Figures start with the highest; unknown ones come last. */
 const COLUMNS = {
   Node: node => node.name,
   State: node => ["down", "busy", "up"].indexOf(kindOf(node)),
   Where: node => `${node.datacenter} ${node.rack}`,
   "Primary for": node => -node.led_ratio,
-  "Requests/s": node => -figureOf(node, "requests_per_second"),
+  "Requests/s": node => -figureOf(node, "load_per_second"),
   p99: node => -figureOf(node, "latency_p99_seconds"),
   Keys: node => -node.keys,
   Memory: node => -node.memory_bytes,
+  CPU: node => -figureOf(node, "cpu_ratio"),
+  Disk: node => -diskUsed(node),
 };
 const FIRST_FIGURE = 3;
 let sorted = "State";
@@ -36,7 +40,7 @@ export function drawNodes() {
       <button id="sort-${i}" type="button" data-sort="${name}">${name}${name === sorted && h`<span aria-hidden="true"> ↓</span>`}</button></th>`;
   });
   const nodes = page.doc.nodes.toSorted((a, b) => compare(value(a), value(b)));
-  const rates = sparks("requests_per_second");
+  const rates = sparks("load_per_second");
   const latencies = sparks("latency_p99_seconds");
   const rows = nodes.map(node => row(node, rates, latencies));
   put(
@@ -54,10 +58,12 @@ function row(node, rates, latencies) {
     <td role="cell" class="state ${kind}">${glyph(kind)} ${wordOf(node)}${since(node, kind)}</td>
     <td role="cell" class="rare">${node.datacenter}, ${node.rack}</td>
     <td role="cell" class="figure rare">${percent(node.led_ratio)}</td>
-    <td role="cell" class="figure rate">${isUp && rates(node)}${count(figureOf(node, "requests_per_second"))}</td>
+    <td role="cell" class="figure rate">${isUp && rates(node)}${count(figureOf(node, "load_per_second"))}</td>
     <td role="cell" class="figure late">${isUp && latencies(node)}${duration(figureOf(node, "latency_p99_seconds"))}</td>
     <td role="cell" class="figure rare">${count(node.keys)}</td>
-    <td role="cell" class="figure rare">${bytes(node.memory_bytes)}</td></tr>`;
+    <td role="cell" class="figure rare">${bytes(node.memory_bytes)}</td>
+    <td role="cell" class="figure rare">${percent(figureOf(node, "cpu_ratio"))}</td>
+    <td role="cell" class="figure rare">${percent(diskUsed(node))}</td></tr>`;
 }
 
 function since(node, kind) {

@@ -127,7 +127,7 @@ function rackRow({ pieces, ...band }, rack, y, chosen) {
     const kind = kindOf(nodeOf(run.name));
     const isBold = kind !== "up";
     const room = wide(band, run);
-    const more = isBold ? wordOf(nodeOf(run.name)) : `${count(nodeOf(run.name).requests_per_second)}/s`;
+    const more = isBold ? wordOf(nodeOf(run.name)) : `${count(nodeOf(run.name).load_per_second)}/s`;
     const name = textWidth(ring, run.name, isBold);
     const both = name + 5 + textWidth(ring, more, isBold);
     return h`${

@@ -266,6 +266,7 @@ function facts(node) {
   const limit = node.memory_limit_bytes;
   const hints = sum(page.doc.hints.filter(hint => hint.peer === node.name).map(hint => hint.hints));
   const isDown = kindOf(node) === "down";
+  const backup = page.doc.nodes.find(one => one.backup_time)?.backup_time;
   return [
     ["Where", `${node.datacenter}, rack ${node.rack}`],
     ["Address", `${node.host}:${node.client_port}`],
@@ -273,6 +274,13 @@ function facts(node) {
     ["Primary for", percent(node.led_ratio)],
     ["Keys", count(node.keys)],
     ["Memory", bytes(node.memory_bytes) + (limit ? `, keys up to ${bytes(limit)}` : "")],
+    node.keys_memory_bytes != null && ["Memory of the keys", bytes(node.keys_memory_bytes)],
+    node.disk_bytes != null && ["Disk", `${bytes(node.disk_free_bytes)} of ${bytes(node.disk_bytes)} free`],
+    node.cpu_ratio != null && ["CPU", `${percent(node.cpu_ratio)} of a core`],
+    node.load_per_second != null && ["Requests, with forwarded ones", `${count(node.load_per_second)}/s`],
+    node.hit_ratio != null && ["Reads that find their key", percent(node.hit_ratio)],
+    node.evicted_per_second != null && ["Evictions", `${count(node.evicted_per_second)}/s`],
+    node.refused_per_second != null && ["Refused writes", `${count(node.refused_per_second)}/s`],
     !isDown && ["Clients", count(node.clients)],
     !isDown && [
       "Clock",
@@ -281,6 +289,7 @@ function facts(node) {
     !isDown && ["Longest pause", duration(node.turn_max_seconds)],
     node.lag_seconds >= 1 && ["Behind by", duration(node.lag_seconds)],
     node.saved != null && ["Last snapshot or backup", `${ago(node.saved)} ago`],
+    backup != null && ["Last backup of the cluster", `${ago(backup)} ago`],
     hints > 0 && ["Hints for it", count(hints)],
     ["Version", node.version ?? DASH],
   ].filter(Boolean);

@@ -25,9 +25,16 @@ _WHOLE_LOG, _PROBLEMS = "info", "warning"
 
 def run(options: argparse.Namespace) -> int:
     """Run the parsed command line, and return the exit code."""
+    if options.command == "restore" and options.cluster:
+        from trio_dynomite.cli.migration import restoring
+
+        return restoring.run(options)
     try:
         remarks: list[str] = []
         settings = load(options.file, os.environ, options.set, remarks.append, options.port)
+        if (joined := _file_of_joined(settings, options)) is not None:
+            options.file, remarks = joined, []
+            settings = load(joined, os.environ, options.set, remarks.append, options.port)
         if getattr(options, "parent_fd", None) is None:  # else the supervisor has printed them
             print("".join([f"{options.file}: {remark}\n" for remark in remarks]), end="", file=sys.stderr)
         if options.command == "check":
@@ -48,6 +55,16 @@ def run(options: argparse.Namespace) -> int:
     except BrokenPipeError:  # the reader of the pipe has stopped reading: `trio-dynomite check | head`
         os.dup2(os.open(os.devnull, os.O_WRONLY), 1)
         return exits.CLEAN
+
+
+def _file_of_joined(settings: Settings, options: argparse.Namespace) -> str | None:
+    """Return the file that `join` has written for a node which the named file lacks."""
+    name = getattr(options, "node", None)
+    if name is None or name in [node.name for node in settings.nodes]:
+        return None
+    stems = [name] if settings.cluster.processes == 1 else [name, name.rpartition("-")[0]]
+    paths = [os.path.join(os.path.dirname(options.file), f"{stem}.toml") for stem in stems]
+    return next(filter(os.path.isfile, paths), None)
 
 
 def check(settings: Settings) -> int:
@@ -75,7 +92,7 @@ def restore_one(settings: Settings, options: argparse.Namespace) -> int:
         return exits.MISUSE
     from trio_dynomite.cli.launch.restore import restore
 
-    backup, target = restore(settings, options.node, options.source)
+    backup, target = restore(settings, options.node, options.source, options.file)
     print(f"Restored {backup} into {target}. Start {options.node}: it copies newer writes from its peers.")
     return exits.CLEAN
 

@@ -7,27 +7,28 @@ old data.
 
 import os
 import shutil
+from itertools import takewhile
 from pathlib import Path
 
 from trio_dynomite.config import Settings, kinds
 from trio_dynomite.errors import ConfigError, ConfigProblem
 from trio_dynomite.node import store_factory
 from trio_dynomite.storage.backup_names import backups_in, why_no_newest
-from trio_dynomite.storage.files import sync_folder
+from trio_dynomite.storage.files import hand_over, sync_folder
 from trio_dynomite.storage.last_run import write_last_run
 from trio_dynomite.storage.start import BEHIND
 
 _TABLE = ".sst"
 
 
-def restore(settings: Settings, node: str, source: str | None) -> tuple[Path, Path]:
+def restore(settings: Settings, node: str, source: str | None, file: str) -> tuple[Path, Path]:
     """Restore a backup. Return its path, and that of the restored data. Raises ConfigError if that is not
     possible."""
     engine = settings.engine_of(settings.node(node))
     if engine != kinds.ROCKSDB:
-        how = "only a RocksDB has backups. A snapshot is copied back as a file (docs/storage.md)"
+        how = "only a RocksDB is restored in this way. Use `restore --cluster`, or `import` (docs/backups.md)"
         if engine == kinds.REDIS:
-            how = "the backups of a Redis are restored with `trio-dynomite import` (docs/storage.md)"
+            how = "the backups of a Redis are restored with `trio-dynomite import` (docs/backups.md)"
         raise _refused("storage.engine", f"is {engine!r}: {how}")
     target = store_factory.folder_of(settings, node)
     backup = _newest(settings, node) if source is None else Path(source)
@@ -37,8 +38,10 @@ def restore(settings: Settings, node: str, source: str | None) -> tuple[Path, Pa
         raise _refused("storage.path", f"{target} is there: move it away first; {backup} was not touched")
     beside = target.with_name(target.name + ".restoring")
     shutil.rmtree(beside, ignore_errors=True)
+    missing = [*takewhile(lambda folder: not folder.exists(), beside.absolute().parents)]
     shutil.copytree(backup, beside, copy_function=_copy)
     write_last_run(beside, engine, BEHIND)  # backups of older versions have no such note
+    hand_over([*missing, beside, *beside.rglob("*")], beside.absolute().parents[len(missing)], Path(file))
     os.sync()
     beside.rename(target)
     sync_folder(target.parent)

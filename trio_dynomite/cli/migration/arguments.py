@@ -31,13 +31,16 @@ def source_options(text: str) -> Options:
     return _with_password(_options(text, _REDIS_PORT), SOURCE_PASSWORD)
 
 
-def target_options(text: str, variable: str = TARGET_PASSWORD) -> Options:
+def is_configuration(text: str) -> bool:
+    """Whether a target is given by its file."""
+    return "://" not in text and (text.endswith(".toml") or os.path.isfile(text))
+
+
+def target_options(text: str, variable: str = TARGET_PASSWORD, base_port: int | None = None) -> Options:
     """The connection settings of a cluster, from a node's address or a configuration file.
 
     Raises MigrationError and ConfigError."""
-    path = Path(text)
-    is_file = "://" not in text and (path.suffix == ".toml" or path.is_file())
-    options = _of_configuration(path) if is_file else _options(text, PORT)
+    options = _of_configuration(Path(text), base_port) if is_configuration(text) else _options(text, PORT)
     return _with_password(options, variable)
 
 
@@ -66,8 +69,8 @@ def _with_password(options: Options, variable: str) -> Options:
     return evolve(options, password=options.password or os.environ.get(variable, ""))
 
 
-def _of_configuration(path: Path) -> Options:
-    settings = load(path, os.environ)
+def _of_configuration(path: Path, base_port: int | None) -> Options:
+    settings = load(path, os.environ, base_port=base_port)
     ports = client_ports(settings)
     options = Options(seeds=ports.addresses, **(client_tls(settings, _can_read) if ports.has_tls else {}))
     return evolve(options, password=secret_in(path, os.environ, "access", "requirepass") or "")

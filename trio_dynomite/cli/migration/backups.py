@@ -1,4 +1,4 @@
-"""Read the backups of a cluster's RocksDB nodes as keys with their values.
+"""Read the backups and snapshots of a cluster's nodes as keys with their values.
 
 The backups are merged as replicas are, one slot at a time. So the newest version of each key is copied, and
 a key that one of them knows to be deleted is not.
@@ -7,8 +7,10 @@ a key that one of them knows to be deleted is not.
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager
+from bisect import bisect_right
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import ExitStack, contextmanager, suppress
 from itertools import pairwise
 from pathlib import Path
 from random import Random
@@ -17,6 +19,7 @@ from typing import Any
 import msgspec
 from attrs import evolve, frozen
 
+from trio_dynomite.backup.manifest import PARTS
 from trio_dynomite.cli.migration.entries import Entry, Item, Library
 from trio_dynomite.cluster.recovery.runs import was_wiped_without
 from trio_dynomite.commands.dump.dump import payload_of
@@ -32,8 +35,11 @@ from trio_dynomite.errors import MigrationError
 from trio_dynomite.membership.member import decode_member
 from trio_dynomite.storage.backup_names import backups_in, time_in, why_no_newest
 from trio_dynomite.storage.contract import SLOTS
+from trio_dynomite.storage.folder import SNAPSHOT
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.memory import MemoryStore
+from trio_dynomite.storage.snapshot import MARK
+from trio_dynomite.storage.snapshot_slots import SnapshotSlots
 from trio_dynomite.storage.store import OUTDATED, Store
 from trio_dynomite.topology import partitioner
 from trio_dynomite.topology.divided import holds, part_ends
@@ -41,6 +47,7 @@ from trio_dynomite.topology.ring import Ring
 
 _DEPTH = 2
 """`rocksdb.backup_path` has a directory for each node, and that has one for each backup."""
+_UNUSED = (".tmp", ".damaged", ".sending")
 
 
 @frozen
@@ -53,6 +60,8 @@ class _Backup:
     slots: set[int] | None
     """The slots that it has completely; None: an older version has made it, which stored no ring."""
     ring: Ring | None
+    snapshot: SnapshotSlots | None
+    """Fills the store, if it is of a snapshot."""
     is_apart: bool = False
     """Its node had not met the cluster of the other backups. It may have been wiped."""
 
@@ -81,12 +90,22 @@ class _Backup:
 
 def backups_at(path: Path, depth: int = _DEPTH) -> list[Path]:
     """The backup at `path`, or the newest one of each node below it."""
-    if os.path.isfile(path / "CURRENT"):  # no error in a directory of another user
+    if os.path.isfile(path / "CURRENT") or _is_snapshot(path):  # no error in a directory of another user
         return [path]
+    if os.path.isdir(path / PARTS):
+        raise MigrationError(f"{path} has backups of a whole cluster: use `restore --cluster --from {path}`")
     if depth and os.path.isdir(path) and (why := why_no_newest(path)) is not None:
         raise MigrationError(f"{why}; move the unwanted ones away")
     inner = (backups_in(path)[-1:] or sorted(path.glob("*"))) if depth and os.path.isdir(path) else []
-    return [found for one in inner if one.suffix != ".tmp" for found in backups_at(one, depth - 1)]
+    return [found for one in inner if one.suffix not in _UNUSED for found in backups_at(one, depth - 1)]
+
+
+def _is_snapshot(path: Path) -> bool:
+    if not os.path.isfile(path):
+        return False
+    with suppress(OSError), path.open("rb") as file:
+        return file.read(len(MARK)) == MARK
+    return False
 
 
 @contextmanager
@@ -96,23 +115,49 @@ def merged(paths: list[Path], now_ms: int, warn: Callable[[str], object]) -> Ite
     with ExitStack() as stack:
         backups = _with_apart([_opened(path, stack) for path in paths])
         _check(backups, warn)
-        yield _items(backups, now_ms)
+        yield _items(backups, now_ms, _commit_logs(backups), range(SLOTS), lambda name: True)
+
+
+@contextmanager
+def of_part(
+    folder: Path, spans: Sequence[tuple[int, int]], commit_logs: list[bytes], now_ms: int
+) -> Iterator[Iterator[Item]]:
+    """The items in a part of a cluster's backup (`backup/`), at these positions. Raises MigrationError."""
+    with ExitStack() as stack:
+        backup = _opened(folder / SNAPSHOT if (folder / SNAPSHOT).exists() else folder, stack)
+        hashing, firsts = partitioner.make(*backup.fingerprint.split("/", 1)), [first for first, _ in spans]
+
+        def is_wanted(name: bytes) -> bool:
+            at = bisect_right(firsts, position := hashing.position(name))
+            return at > 0 and position <= spans[at - 1][1]
+
+        slot_of = hashing.slot_of_position
+        slots = sorted({slot for first, last in spans for slot in range(slot_of(first), slot_of(last) + 1)})
+        yield _items([backup], now_ms, commit_logs, slots, is_wanted)
 
 
 def _opened(path: Path, stack: ExitStack) -> _Backup:
+    store: Store
+    snapshot = None
     try:
-        from trio_dynomite.storage.rocksdb.backups import open_backup
+        if path.is_dir():
+            from trio_dynomite.storage.rocksdb.backups import open_backup
 
-        store, fingerprint = stack.enter_context(open_backup(path))
+            store, fingerprint = stack.enter_context(open_backup(path))
+        else:
+            snapshot = SnapshotSlots(stack.enter_context(path.open("rb")))
+            store, fingerprint = snapshot.store, snapshot.fingerprint
     except Exception as why:  # RocksDB's errors have no type of their own
         raise MigrationError(f"the backup {path} cannot be read: {why}") from None
     identity = msgspec.msgpack.decode(store.metadata.identity) if store.metadata.identity else {}
     holdings = identity.get("holdings")
     if holdings is None or "ring" not in holdings:  # as `cluster/recovery/data_ring.py` stores them
-        return _Backup(path, store, fingerprint, identity, None if holdings is None else set(), None)
+        return _Backup(
+            path, store, fingerprint, identity, None if holdings is None else set(), None, snapshot
+        )
     nodes = [decode_member(packed).node for packed in holdings["ring"]]
     ring = Ring.of(nodes, partitioner.make(*fingerprint.split("/", 1)))
-    return _Backup(path, store, fingerprint, identity, _held(ring, holdings["owner"]), ring)
+    return _Backup(path, store, fingerprint, identity, _held(ring, holdings["owner"]), ring, snapshot)
 
 
 def _with_apart(backups: list[_Backup]) -> list[_Backup]:
@@ -158,7 +203,13 @@ def _is_covered(backups: list[_Backup], slot: int) -> bool:
     return all([any([one.has_at(end) for one in backups]) for end in ends])
 
 
-def _items(backups: list[_Backup], now_ms: int) -> Iterator[Item]:
+def _items(
+    backups: list[_Backup],
+    now_ms: int,
+    commit_logs: list[bytes],
+    slots: Iterable[int],
+    is_wanted: Callable[[bytes], bool],
+) -> Iterator[Item]:
     shared = Shared()
     for stored in filter(None, [one.store.metadata.libraries for one in backups]):
         shared.merge({name: (unpack(stamp), code) for name, stamp, code in msgspec.msgpack.decode(stored)})
@@ -168,26 +219,34 @@ def _items(backups: list[_Backup], now_ms: int) -> Iterator[Item]:
     store, clock = MemoryStore(backups[0].store.slot_of), HybridClock(1)
     clock.advance(now_ms)
     keyspace = StoreKeyspace(store, clock, origin=clock.next(), effects=None, rng=Random())
-    committed = _committed(backups)
-    for slot in range(SLOTS):
+    committed, snapshots = (
+        defaultdict[int, list[Effect]](list),
+        [*filter(None, [one.snapshot for one in backups])],
+    )
+    for origin, effect in effects_in(commit_logs):
+        committed[effect[1]].append((origin, effect))
+    for slot in slots:
+        for snapshot in snapshots:
+            snapshot.load(slot)
         _merge(backups, slot, store)
+        for snapshot in snapshots:
+            snapshot.drop(slot)
         for origin, effect in committed.get(slot, ()):
             store.apply(origin, effect)
         for name in list(store.records[slot]):
-            if (payload := payload_of(keyspace, name)) is not None:
+            if is_wanted(name) and (payload := payload_of(keyspace, name)) is not None:
                 yield Entry(*split(name), payload, keyspace.expires_ms(name))
             store.forget(slot, name)
 
 
-def _committed(backups: list[_Backup]) -> dict[int, list[Effect]]:
-    """The effects in the newest commit logs, by slot: transactions that their keys' nodes may still lack."""
-    by_slot: dict[int, list[Effect]] = {}
+def _commit_logs(backups: list[_Backup]) -> list[bytes]:
+    """The elements of the newest commit logs: transactions that their keys' nodes may still lack."""
+    elements: list[bytes] = []
     hidden = {(slot, name) for one in backups for name, (slot, _) in one.store.hidden.records.items()}
     for slot, name in sorted(hidden):
         record = max([one.store.get(slot, name) for one in backups], key=lambda record: record[STAMP])
-        for origin, effect in effects_in(record[COUNTS].items) if record[VALUE] == LIST else ():
-            by_slot.setdefault(effect[1], []).append((origin, effect))
-    return by_slot
+        elements += record[COUNTS].items if record[VALUE] == LIST else ()
+    return elements
 
 
 def _merge(backups: list[_Backup], slot: int, store: Store) -> None:

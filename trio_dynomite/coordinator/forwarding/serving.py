@@ -143,6 +143,7 @@ class Serving:
                 continue
             if lane in refused:
                 del refused[lane]
+            self.counters.received += len(requests)
             answer.until_s = self.turn.mono_s + (until_ms - self.turn.steady_ms) / 1000
             if group.may_wait or ((held := acceptor.passed_on.get(lane)) is not None and held.are_busy):
                 answer.lanes = _lanes_of(acceptor, lane, stays=not group.may_wait)

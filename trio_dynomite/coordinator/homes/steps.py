@@ -8,8 +8,10 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
+from trio_dynomite.cluster.recovery.rereading import Rereading
 from trio_dynomite.coordinator.routing.levels import quorum
 from trio_dynomite.protocol.calls import HomeStep, TakeHomeStep
+from trio_dynomite.storage.contract import SLOTS
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.cluster import Cluster
@@ -36,8 +38,8 @@ class HomeSteps:
     is_drained: Callable[[], bool] = lambda: True
     """Whether the requests that its clients had begun before the move have ended."""
     asked: list[tuple[TakeHomeStep, Reply, float]] = field(factory=list)
-    _read: dict[tuple[int, Peer], bool] = field(factory=dict)
-    """By the number of the change: the peers that are being read, and whether that has ended."""
+    _rereading: tuple[int, Rereading] | None = None
+    """With the number of its change."""
 
     def __attrs_post_init__(self) -> None:
         self.roster.broadcasts.listen_late(
@@ -88,8 +90,7 @@ class HomeSteps:
         }
         if sources and self.giving_way.is_busy:
             return "replaces its records after a takeover"
-        self._read = {key: is_done for key, is_done in self._read.items() if key[0] == homing.number}
-        unread: dict[Peer, None] = {}
+        wanted: list[Peer] = []
         for replica_set in [one for one in self.routing.local.table.replica_sets if one.is_replica]:
             for datacenter, peers in replica_set.remote.items():
                 if not sources & {"", datacenter}:
@@ -97,19 +98,9 @@ class HomeSteps:
                 able = [peer for peer in peers if replica_set.knows(peer)]
                 if len(able) < quorum(len(peers)):
                     return f"reaches no majority of the replicas in {datacenter}"
-                unread |= dict.fromkeys([peer for peer in able if not self._has_read(peer)])
-        return f"reads {', '.join([peer.name for peer in unread])}" if unread else ""
-
-    def _has_read(self, peer: Peer) -> bool:
-        if (key := (self.routing.homing.number, peer)) not in self._read:
-            self._read[key] = False
-            slots = self.roster.replica.slots_shared_with(peer)
-            self.cluster.syncs.copy_again(peer, slots, partial(self._sync_ended, key))
-        return self._read.get(key, False)
-
-    def _sync_ended(self, key: tuple[int, Peer], is_complete: bool) -> None:
-        if is_complete:
-            self._read[key] = True
-            self.roster.turn.soon(self.tick)
-        else:
-            self._read.pop(key, None)
+                wanted += able
+        if self._rereading is None or self._rereading[0] != homing.number:
+            on_read = partial(self.roster.turn.soon, self.tick)
+            self._rereading = homing.number, Rereading(self.cluster.syncs, range(SLOTS), on_read)
+        unread = self._rereading[1].unread(wanted)
+        return f"reads {', '.join(unread)}" if unread else ""

@@ -59,6 +59,8 @@ class Moves:
     lost: LostNodes = field(init=False)
     obstacle: str = ""
     """On a voter: why a move does not go on."""
+    awaited: str = ""
+    """On a voter: as in `Step`."""
     refusal: str = ""
     """Why this node has not got a share."""
     is_steering: bool = False
@@ -249,6 +251,7 @@ class Moves:
             members.exchanges.exchange(roster.peers[name])
         down = {share.name for share in cluster_map.shares if self._is_down(share.name)}
         step = steps.next_step(cluster_map, current, down)
+        self.awaited = step.awaited
         if (following := step.cluster_map) is None:
             self.obstacle = step.obstacle
         elif reason := self._why_not_without(down, following):

@@ -6,6 +6,7 @@ It is built on request, from existing numbers, and sent by broadcast (`links/bro
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import msgspec
@@ -22,6 +23,7 @@ from trio_dynomite.server.answers.info.node import resident_bytes
 from trio_dynomite.server.redaction import REDACTED
 from trio_dynomite.server.report.events import Event, events_of
 from trio_dynomite.server.report.troubles import Trouble, refuses_writes
+from trio_dynomite.server.report.usage import Usage, totals_of, usage_of
 from trio_dynomite.server.report.work import Job
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.topology.homes import Homes
@@ -135,6 +137,9 @@ class Report(msgspec.Struct, array_like=True, kw_only=True):
     """Those whose keys it lacks, and waits for. After a restore, its peers cannot tell that from the ring."""
     homes_of_file: Homes | None = None
     """None if those of the cluster map count."""
+    usage: Usage | None = None
+    load_history: list[int | None] | None = None
+    """Like the first of `history`, with the requests that other nodes have forwarded."""
 
     @property
     def has_full_storage(self) -> bool:
@@ -143,7 +148,7 @@ class Report(msgspec.Struct, array_like=True, kw_only=True):
 
 
 def listen(server: Server) -> None:
-    """Answer requests for the report from now on."""
+    """Measure what the report needs, and answer requests for it."""
 
     def answer(call: AskReport) -> Any:
         return msgspec.to_builtins(
@@ -151,6 +156,7 @@ def listen(server: Server) -> None:
         )
 
     server.coordinator.broadcasts.listen(AskReport, answer)
+    server.statistics.more_totals = partial(totals_of, server)
 
 
 def read_report(answer: Any) -> Report | None:
@@ -191,11 +197,7 @@ def report_of(server: Server, *, with_standings: bool = False) -> Report:
         clock_ahead_s=coordinator.cluster.clocks.beyond_ms / 1000,
         clock_is_off=coordinator.cluster.clocks.is_off,
         agreed_s=max(agreed) if agreed and len(agreed) == len(peers) else None,
-        history=(
-            [None if point is None else round(point.requests_per_s) for point in points],
-            [_microseconds(point, 0) for point in points],
-            [_microseconds(point, 1) for point in points],
-        ),
+        history=_history(points),
         read_level=server.read_level,
         write_level=server.write_level,
         ring_digest=coordinator.table.ring.digest,
@@ -218,6 +220,8 @@ def report_of(server: Server, *, with_standings: bool = False) -> Report:
         spanning_s=rates["spanning_usec"] / spanning / 1e6 if spanning else None,
         without_previous_owners=[replica_set.number for replica_set in lasting if not replica_set.has_left],
         homes_of_file=None if coordinator.homes.routing.homing.number else coordinator.homes.of_file,
+        usage=usage_of(server),
+        load_history=[None if point is None else round(point.load_per_s) for point in points],
         without_keys=[
             one.number for one in lasting if one.lacks_keys and coordinator.cluster.initial_sync.waits_for
         ],
@@ -259,6 +263,11 @@ def standing(replica_set: ReplicaSet, own: OwnState) -> Standing:
 
 def _reachable(shortfalls: Sequence[str | None]) -> int:
     return sum([1 << level for level in Level if shortfalls[level] is None])
+
+
+def _history(points: list[Point | None]) -> tuple[list[int | None], list[int | None], list[int | None]]:
+    requests = [None if point is None else round(point.requests_per_s) for point in points]
+    return requests, [_microseconds(one, 0) for one in points], [_microseconds(one, 1) for one in points]
 
 
 def _microseconds(point: Point | None, which: int) -> int | None:

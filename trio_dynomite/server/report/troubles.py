@@ -31,6 +31,8 @@ LAG_S = 5.0
 """A serving peer that lacks older writes is reported."""
 RECENT_S = 300.0
 """For how long an incident is reported after it last happened."""
+_SMALL_SHARE, _LARGE_SHARE, _AMPLE_BYTES = 1 / 5, 1 / 10, 20 << 30
+"""The part of a small disk that should be free, and that of a large one. Between them, it is so much."""
 _NO_ROOM = ("No space left", "storage.reserve")
 """Parts of the errors of a full disk, and of a node that keeps some space free."""
 
@@ -83,6 +85,7 @@ class Troubles:
         found = [
             *_of_node(server),
             *_of_storage(coordinator),
+            *_of_disk(server),
             *_of_copies(server),
             *_of_peers(coordinator),
             *_of_moves(coordinator),
@@ -199,6 +202,14 @@ def _of_storage(coordinator: Coordinator) -> Iterator[Trouble]:
         yield Trouble("server_nearly_full", figure=store.health.server_fullness)
 
 
+def _of_disk(server: Server) -> Iterator[Trouble]:
+    free, total = server.disk_space() or (0, 0)
+    if (least := server.settings.storage.warn_below) is None:
+        least = int(min(total * _SMALL_SHARE, max(total * _LARGE_SHARE, _AMPLE_BYTES)))
+    if total and free < least and server.coordinator.store.health.failure is None:
+        yield Trouble("disk_nearly_full", figure=1 - free / total)
+
+
 def _of_copies(server: Server) -> Iterator[Trouble]:
     saver = server.snapshots
     if saver is None:
@@ -248,7 +259,10 @@ def _of_moves(coordinator: Coordinator) -> Iterator[Trouble]:
         if cluster_map.incomplete:
             waiting = why_incomplete(min(cluster_map.incomplete))
             copying = f"{copying}; {waiting}" if slots else waiting
-        yield Trouble("slots_moving", reason=f"{copying}; nodes that leave: {leaving}")
+        awaited = moves.awaited and f". The move waits for {moves.awaited}"
+        yield Trouble(
+            "slots_moving", reason=f"{copying}; nodes that leave: {leaving}{awaited}", figure=bool(awaited)
+        )
     elif others := ", ".join(moves.from_file.with_other_list):
         yield Trouble("slots_moving", reason=f"the move waits for {others} to read the same [[nodes]]")
     elif moves.from_file.is_wanted and not moves.from_file.obstacle:

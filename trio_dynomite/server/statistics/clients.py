@@ -60,6 +60,8 @@ class Statistics:
     """The percentiles in INFO latencystats."""
     more: Mapping[str, object] = field(factory=dict)
     """More numbers for INFO stats, by name; read when asked."""
+    more_totals: Callable[[], Mapping[str, int]] = dict
+    """More counters for `rates`."""
     tallies: Tallies = field(init=False)
     rates: Rates = field(init=False)
     history: History = field(init=False)
@@ -98,11 +100,15 @@ class Statistics:
 
     def _note(self) -> Note:
         counts, longest_s = tuple(self.durations.counts), self.durations.longest_s
-        return Note(self.turn.mono_s, self.commands, self.tallies.failures, counts, longest_s)
+        return Note(
+            self.turn.mono_s, self.commands, self.tallies.failures, counts, longest_s, self.counters.received
+        )
 
     def _totals(self) -> dict[str, int]:
         return {
+            **self.more_totals(),
             "commands": self.commands,
+            "received": self.counters.received,
             "failed": self.tallies.failures,
             "spanning": self.counters.spanning,
             "spanning_usec": round(self.counters.spanning_s * 1e6),

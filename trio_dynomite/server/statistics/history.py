@@ -33,6 +33,8 @@ class Note:
     """The durations by bucket."""
     longest_s: float | None = None
     """The longest turn since the previous record; None: turns are not measured."""
+    received: int = 0
+    """Requests that other nodes have forwarded."""
 
 
 @frozen
@@ -43,6 +45,8 @@ class Point:
     p50_s: float | None
     """None without requests."""
     p99_s: float | None
+    load_per_s: float = 0.0
+    """With the forwarded requests."""
 
 
 def between(first: Note, last: Note) -> Point:
@@ -50,7 +54,8 @@ def between(first: Note, last: Note) -> Point:
     counts = [now - before for before, now in zip(first.durations, last.durations, strict=True)]
     passed_s = max(last.time_s - first.time_s, 0.001)
     requests = max(0, last.requests - first.requests)
-    return Point(requests / passed_s, within_s(counts, 0.5), within_s(counts, 0.99))
+    load = requests + max(0, last.received - first.received)
+    return Point(requests / passed_s, within_s(counts, 0.5), within_s(counts, 0.99), load / passed_s)
 
 
 @define(eq=False)

@@ -20,7 +20,7 @@ import shutil
 import tempfile
 import time
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import AbstractContextManager, contextmanager, suppress
 from pathlib import Path
 from typing import Any, ClassVar
 
@@ -134,11 +134,20 @@ class Backups(Series):
 
     async def make(self, time_ms: int) -> dict[str, Any]:
         """Make a checkpoint in a thread."""
-        if self.store.health.damage:  # it would replace the good ones, and be restored as the newest
-            raise UnreadableError(f"the database is damaged: {self.store.health.damage}")
-        with self.store.disk.held() as database:
+        with self._undamaged() as database:
             path = await trio.to_thread.run_sync(self._make, database, time_ms, self.ids())
         return {"path": str(path)}
+
+    async def write_into(self, folder: Path) -> None:
+        """As in `Saver`."""
+        _remove(unfinished(folder))
+        with self._undamaged() as database:
+            await trio.to_thread.run_sync(self._checkpoint, database, folder)
+
+    def _undamaged(self) -> AbstractContextManager[Any]:
+        if self.store.health.damage:  # it would replace the good ones, and be restored as the newest
+            raise UnreadableError(f"the database is damaged: {self.store.health.damage}")
+        return self.store.disk.held()
 
     def _make(self, database: Any, time_ms: int, ids: Iterable[int]) -> Path:
         beside, path = Path(database.path() + _BESIDE), self.next_path(time_ms)

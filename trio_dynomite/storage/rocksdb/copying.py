@@ -12,6 +12,7 @@ from __future__ import annotations
 import shutil
 from collections.abc import Callable, Iterator
 from contextlib import closing
+from pathlib import Path
 from typing import Any
 
 import trio
@@ -50,20 +51,29 @@ class Copies(Series):
         ids, path = self.ids(), await trio.to_thread.run_sync(self.next_path, time_ms)
         made = unfinished(path)
         try:
-            slot_of = self.store.slot_of
-            target = open_store(
-                str(made), slot_of, self.partitioner, tuning=_FOR_WRITING, cache_bytes=0, has_core=False
-            )
-            with closing(target):
-                await self._fill(target)
-            if target.disk.error is not None:  # of the last commit
-                raise OSError(target.disk.error)
+            await self.write_into(made)
             await trio.to_thread.run_sync(self.finish, made, path, ids)
         finally:
             shutil.rmtree(made, ignore_errors=True)
         return {"path": str(path)}
 
-    async def _fill(self, target: RocksStore) -> None:
+    async def write_into(self, folder: Path) -> None:
+        """As in `Saver`."""
+        folder.parent.mkdir(parents=True, exist_ok=True)
+        target = open_store(
+            str(folder),
+            self.store.slot_of,
+            self.partitioner,
+            tuning=_FOR_WRITING,
+            cache_bytes=0,
+            has_core=False,
+        )
+        with closing(target):
+            await self._fill(target, folder)
+        if target.disk.error is not None:  # of the last commit
+            raise OSError(target.disk.error)
+
+    async def _fill(self, target: RocksStore, folder: Path) -> None:
         store, ring = self.store, self.ring()
         target.metadata.keep_identity(store.metadata.identity)
         target.metadata.keep_members(store.metadata.members)
@@ -72,6 +82,8 @@ class Copies(Series):
             copies = await self._read(slots)
             if self.ring() != ring:
                 raise RuntimeError("the ring has changed meanwhile")
+            if (free := free_bytes(folder)) < self.reserve:
+                raise NoRoomError(f"{free} bytes are free, fewer than storage.reserve ({self.reserve})")
             self._write(target, copies)
             while target.disk.stall_s() > _STALL_S:
                 await trio.sleep(_STALL_S)
@@ -101,8 +113,6 @@ class Copies(Series):
         return copies
 
     def _write(self, target: RocksStore, copies: list[Copy]) -> None:
-        if (free := free_bytes(self.folder)) < self.reserve:
-            raise NoRoomError(f"{free} bytes are free, fewer than storage.reserve ({self.reserve})")
         for slot, flush_stamp, horizon, records in copies:
             if flush_stamp:
                 target.flush(slot, slot, flush_stamp)

@@ -10,6 +10,15 @@
 {{- $cluster := $settings.cluster | default dict }}
 {{- $access := $settings.access | default dict }}
 {{- $storage := $settings.storage | default dict }}
+{{- $backup := dict }}
+{{- with .Values.backup }}
+{{- if or .destination .existingClaim }}
+{{- $backup = dict "destination" (.destination | default "/backups") "every" .every "keep" .keep }}
+{{- end }}
+{{- end }}
+{{- range $key, $value := $settings.backup }}
+{{- $_ := set $backup $key $value }}
+{{- end }}
 {{- $admin := $settings.admin | default dict | deepCopy }}
 {{- range $name := list "cluster.name" "access.requirepass" "admin.host" "admin.token" "storage.path" }}
 {{- $path := splitList "." $name }}
@@ -65,7 +74,12 @@ data:
     path = "/data"
     {{- end }}
     {{- include "section" $storage }}
-    {{- range $section, $values := omit $settings "cluster" "access" "admin" "storage" }}
+    {{- with $backup }}
+
+    [backup]
+    {{- include "section" . }}
+    {{- end }}
+    {{- range $section, $values := omit $settings "cluster" "access" "admin" "storage" "backup" }}
     {{- printf "\n\n    [%s]" $section }}
     {{- include "section" $values }}
     {{- end }}

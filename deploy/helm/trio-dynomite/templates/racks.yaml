@@ -23,6 +23,9 @@ spec:
         rack: {{ $rack }}
     spec:
       automountServiceAccountToken: false
+      {{- with $.Values.serviceAccountName }}
+      serviceAccountName: {{ . }}
+      {{- end }}
       enableServiceLinks: false
       terminationGracePeriodSeconds: 900 # longer than timeouts.stop and the last snapshot
       securityContext:
@@ -102,6 +105,11 @@ spec:
             - { name: TRIO_DYNOMITE__TLS__CERT, value: /certs/tls.crt }
             - { name: TRIO_DYNOMITE__TLS__KEY, value: /certs/tls.key }
             {{- end }}
+          {{- with ($.Values.backup).existingSecret }}
+          envFrom:
+            - secretRef:
+                name: {{ . }}
+          {{- end }}
           ports:
             - name: client
               containerPort: 6379
@@ -151,6 +159,10 @@ spec:
               mountPath: /etc/trio-dynomite
             - name: tmp
               mountPath: /tmp
+            {{- if ($.Values.backup).existingClaim }}
+            - name: backups
+              mountPath: /backups
+            {{- end }}
             {{- if $.Values.tlsSecret }}
             - name: certs
               mountPath: /certs
@@ -160,6 +172,11 @@ spec:
         - name: certs
           secret:
             secretName: {{ . }}
+        {{- end }}
+        {{- with ($.Values.backup).existingClaim }}
+        - name: backups
+          persistentVolumeClaim:
+            claimName: {{ . }}
         {{- end }}
         - name: config
           configMap:

@@ -50,7 +50,7 @@ def test_restore_copies_the_newest_complete_backup_into_the_data_directory(
 @pytest.mark.parametrize(
     ("words", "engine", "why"),
     [
-        (["--node", "node1"], "memory", "only a RocksDB has backups"),
+        (["--node", "node1"], "memory", "only a RocksDB is restored"),
         (["--node", "node2"], "rocksdb", "has no such node"),
         (["--node", "node1", "--from", "nowhere"], "rocksdb", "is no backup"),
     ],

@@ -60,6 +60,7 @@ def count_fields(server: Server) -> Fields:
         "requests_parked": len(coordinator.parking),
         "request_bytes": coordinator.load.waiting_bytes,
         "requests_forwarded": coordinator.counters.forwarded,
+        "requests_received": coordinator.counters.received,
         "requests_refused": coordinator.counters.refused,
         **_lock_fields(coordinator),
         "internal_errors": coordinator.counters.internal_errors,

@@ -1,0 +1,222 @@
+"""`backup --to` and `restore --cluster`, with real nodes and a real S3 server."""
+
+import json
+import os
+import signal
+from pathlib import Path
+from random import Random
+
+import pytest
+
+from tests.integration import forking
+from tests.integration.admin_port import get, has_problem, request
+from tests.integration.cluster import QUORUM, Writers, client, set_all
+from tests.integration.every_type import WRITES, look
+from tests.integration.s3 import BUCKET, s3_server
+from trio_dynomite.cli.migration.restoring import MARKER
+from trio_dynomite.testing.local import wait_until
+
+pytestmark = pytest.mark.integration
+
+SINGLE = {"dc1": [1]}
+LIBRARY = "#!lua name=kept\nredis.register_function('one', function() return 1 end)"
+
+
+def sections(engine="memory", **more):
+    levels = {"read": QUORUM, "write": QUORUM}
+    return {"storage": {"engine": engine}, "consistency": levels, "admin": {"token": "t" * 16}, **more}
+
+
+def run(cluster, *words, env=None):
+    return forking.run(*words, cluster.directory / "cluster.toml", env={**os.environ, **(env or {})})
+
+
+def backup(cluster, destination, env=None):
+    done = run(cluster, "backup", "--json", "--to", destination, env=env)
+    assert done.returncode == 0, done.stderr
+    return json.loads(done.stdout)
+
+
+def restore(cluster, source, *more, env=None):
+    return run(cluster, "restore", "--cluster", "--from", source, *more, env=env)
+
+
+def said(done):
+    return " ".join((done.stdout + done.stderr).split())
+
+
+def fill(node, keys, size):
+    rng = Random(1)
+    set_all(node, {f"key{number}": rng.randbytes(size) for number in range(keys)})
+
+
+@pytest.mark.parametrize(("old", "new"), [("rocksdb", "memory"), ("memory", "redis"), ("redis", "rocksdb")])
+def test_six_nodes_under_writes_are_restored_into_three_with_another_engine(make_cluster, tmp_path, old, new):
+    with s3_server(tmp_path) as env:
+        cluster = make_cluster({"dc1": [2, 2, 2]}, sections(old), start=False)
+        for node in cluster:
+            node.variables |= env
+        cluster.start()
+        first = cluster["node1"]
+        for words in [
+            *WRITES,
+            ("FUNCTION", "LOAD", LIBRARY),
+            ("EVAL", "redis.call('select', 3) redis.call('set', KEYS[1], 3)", 1, "other"),
+        ]:
+            first.command(*words)
+        expected = look(first)[1:]
+        with Writers([*cluster], QUORUM) as writers:
+            writers.wait_more()
+            acknowledged, counted = dict(writers.acknowledged), dict(writers.counted)
+            made = backup(cluster, BUCKET, env)
+        cluster.end()
+
+        node = (restored := make_cluster(None, sections(new)))["node2"]
+        done = restore(restored, BUCKET, env=env)
+
+    assert (done.returncode, made["nodes"]) == (0, ["node5", "node6"]), said(done)
+    assert node.command("MGET", *acknowledged) == [*acknowledged.values()]
+    assert all([int(node.command("GET", name)) >= count for name, count in counted.items()])
+    assert (look(node)[1:], node.command("FCALL", "one", 0), node.command("GET", MARKER)) == (
+        expected,
+        1,
+        None,
+    )
+    with client(node, db=3) as other:
+        assert other.get("other") == b"3"
+
+
+def test_restore_refuses_a_cluster_with_keys_and_undoes_a_flushall(make_cluster, tmp_path):
+    node = (cluster := make_cluster(SINGLE, sections()))["node1"]
+    node.command("SET", "kept", 1)
+    first = backup(cluster, tmp_path)["path"]
+    node.command("FLUSHALL")
+    backup(cluster, tmp_path)
+    node.command("SET", "later", 1)
+
+    refused = restore(cluster, tmp_path)
+    assert (refused.returncode, node.command("KEYS", "*")) == (2, [b"later"])
+    assert "add --replace" in said(refused)
+
+    done = restore(cluster, tmp_path, "--replace")
+    assert (done.returncode, node.command("KEYS", "*")) == (0, [b"kept"])
+    assert f"Restoring {first}: 1 key" in said(done)
+
+
+@pytest.mark.parametrize(
+    ("harm", "words"),
+    [
+        (Path.unlink, "is missing"),
+        (lambda path: os.truncate(path, 100), "has 100 bytes instead of"),
+        (lambda path: path.write_bytes(path.read_bytes()[::-1]), "is damaged"),
+    ],
+    ids=["missing", "truncated", "damaged"],
+)
+def test_a_harmed_part_is_refused_by_name_and_sent_again(make_cluster, tmp_path, harm, words):
+    node = (cluster := make_cluster(SINGLE, sections("rocksdb")))["node1"]
+    fill(node, 300, 1000)
+    backup(cluster, tmp_path)
+    harm(part := max(tmp_path.glob("parts/*/*"), key=lambda path: path.stat().st_size))
+
+    verified, restored = (
+        run(cluster, "backup", "--verify", "--from", tmp_path),
+        restore(cluster, tmp_path, "--replace"),
+    )
+
+    assert (verified.returncode, restored.returncode, node.command("DBSIZE")) == (1, 2, 300)
+    assert all([f"{part} {words}" in said(done) for done in (verified, restored)])
+    newer = backup(cluster, tmp_path)["path"]
+    assert run(cluster, "backup", "--verify", "--from", newer).returncode == 0
+
+
+def test_a_later_backup_of_rocksdb_sends_only_new_files(make_cluster, tmp_path):
+    node = (cluster := make_cluster(SINGLE, sections("rocksdb")))["node1"]
+    fill(node, 3000, 1000)
+    first = backup(cluster, tmp_path)
+    node.command("SET", "new", 1)
+
+    second = backup(cluster, tmp_path)
+
+    assert second["sent_bytes"] < 100_000 < 3_000_000 < first["sent_bytes"] <= second["bytes"]
+    assert restore(cluster, tmp_path, "--replace").returncode == 0
+    assert node.command("DBSIZE") == 3001
+
+
+@pytest.mark.parametrize("victim", ["node3", "node1"], ids=["sender", "leader"])
+def test_a_backup_survives_the_death_of_a_node_or_fails_clearly(make_cluster, tmp_path, victim):
+    cluster = make_cluster(None, sections(backup={"rate": "100kb"}))
+    fill(cluster["node1"], 300, 1000)
+    with forking.running("backup", "--json", "--to", tmp_path, cluster.directory / "cluster.toml") as command:
+        wait_until(lambda: [*tmp_path.glob("parts/node3/*")], "node3 sends its part")
+        cluster[victim].kill()
+        done = command.finish()
+
+    if victim == "node3":
+        assert json.loads(done.stdout)["nodes"] == ["node2"]
+    else:
+        assert (done.returncode, [*tmp_path.glob("*.json")]) == (1, [])
+        assert "node1 has led it, and has stopped" in said(done)
+
+
+def test_an_interrupted_restore_is_repeated_with_the_same_backup(make_cluster, tmp_path):
+    node = (cluster := make_cluster(SINGLE, sections()))["node1"]
+    fill(node, 20_000, 10)
+    first = backup(cluster, tmp_path)["path"]
+    node.command("FLUSHALL")
+    words = ("restore", "--cluster", "--from", tmp_path, cluster.directory / "cluster.toml")
+    with forking.running(*words) as command:
+        wait_until(lambda: node.command("DBSIZE") > 1, "keys arrive")
+        command.process.send_signal(signal.SIGKILL)
+    assert 1 < backup(cluster, tmp_path)["keys"] < 20_000
+
+    done = forking.run(*words)
+
+    assert (done.returncode, node.command("DBSIZE"), first in said(done)) == (0, 20_000, True)
+
+
+def test_the_schedule_keeps_the_newest_backups_and_reports_a_failure(make_cluster, tmp_path):
+    folder = tmp_path / "backups"
+    settings = {"destination": str(folder), "every": "1s", "keep": 2}
+    node = (cluster := make_cluster({"dc1": [1, 1]}, sections(backup=settings)))["node2"]
+    wait_until(lambda: cluster["node1"].log_text().count("cluster_backup.made") >= 4, "four backups")
+    assert "cluster_backup.made" not in node.log_text()
+    assert run(cluster, "backup").stdout.splitlines()[1].startswith(str(folder))
+    wait_until(lambda: run(cluster, "backup", "--list").stdout.count("\tlocal\t") == 2, "two are listed")
+    assert "\ntrio_dynomite_backup_timestamp_seconds " in get(cluster["node1"], "/metrics").text
+
+    broken = tmp_path / "broken"
+    broken.touch()
+    wait_until(lambda: _is_replaced(folder, broken), "the destination is no directory")
+    wait_until(lambda: has_problem(node, "cluster_backup_fails"), "the failure is reported")
+    folder.unlink()
+    wait_until(lambda: not has_problem(node, "cluster_backup_fails"), "the next backup is made")
+
+
+def _is_replaced(folder, file):
+    """A node may make the directory again in between."""
+    folder.rename(folder.with_name(os.urandom(4).hex()))
+    try:
+        return file.rename(folder)
+    except IsADirectoryError:
+        return False
+
+
+def test_only_a_token_may_name_a_destination(make_cluster, tmp_path):
+    node = make_cluster(SINGLE, {"admin": {"open_changes": True}})["node1"]
+
+    answer = request(node, "POST", "/api/backups", json={"to": str(tmp_path)})
+
+    assert (answer.status_code, [*tmp_path.iterdir()]) == (403, [])
+
+
+def test_import_reads_the_snapshots_of_nodes(make_cluster):
+    old = make_cluster({"dc1": [2]}, {"storage": {"snapshot_every": "1h"}})
+    for words in WRITES:
+        old["node1"].command(*words)
+    assert run(old, "backup").returncode == 0
+    new = make_cluster(SINGLE)
+
+    partial, whole = (run(new, "import", old.directory / path) for path in ("data/node1/snapshot", "data"))
+
+    assert (partial.returncode, whole.returncode) == (2, 0), said(whole)
+    assert look(new["node1"]) == look(old["node1"])

@@ -1,0 +1,68 @@
+"""What an operator sees before trouble comes, and files that root makes for a service."""
+
+import os
+
+import pytest
+
+from tests.integration import forking
+from tests.integration.admin_port import get, has_problem
+from tests.integration.cluster import key_led_by
+from trio_dynomite.testing.local import free_ports, wait_until
+
+pytestmark = pytest.mark.integration
+
+SERVICE = 10001
+
+
+def test_a_disk_that_is_nearly_full_is_a_warning(make_cluster):
+    node = make_cluster({"dc1": [1]}, {"storage": {"engine": "rocksdb", "warn_below": "1000000gb"}})["node1"]
+
+    wait_until(lambda: has_problem(node, "disk_nearly_full"), "it is reported")
+
+    assert node.command("SET", "key", "value") == b"OK"
+    assert "\ntrio_dynomite_disk_free_bytes " in get(node, "/metrics").text
+
+
+def test_the_load_of_a_primary_includes_forwarded_requests(make_cluster):
+    cluster = make_cluster({"dc1": [2]})
+    key = key_led_by(cluster, cluster["node2"])
+
+    def has_more_load_than_own_requests():
+        for _ in range(100):
+            cluster["node1"].command("INCR", key)
+        (node,) = [
+            one for one in get(cluster["node2"], "/api/cluster").json()["nodes"] if one["name"] == "node2"
+        ]
+        return node["load_per_second"] > node["requests_per_second"] + 5
+
+    wait_until(has_more_load_than_own_requests, "node2 shows its load")
+
+
+def test_a_node_starts_from_the_file_of_join_while_cluster_toml_lacks_it(make_cluster):
+    cluster = make_cluster({"dc1": [1]}, {"cluster": {"name": "local", "seeds": []}})
+    file, first = cluster.directory / "cluster.toml", cluster["node1"]
+    place = ("--rack", "rack2", "--name", "new", "--host", first.host, "--base-port", min(free_ports(10)))
+    assert (
+        forking.run(
+            "join", f"{first.host}:{first.peer_port}", *place, "--no-start", "--file", file
+        ).returncode
+        == 0
+    )
+
+    with forking.running(file, "--node", "new"):
+        wait_until(lambda: first.sees("new"), "it has joined")
+
+
+def test_restore_as_root_leaves_files_of_the_service(make_cluster, tmp_path):
+    if os.geteuid():
+        pytest.skip("only root can give files away")
+    sections = {"storage": {"engine": "rocksdb", "path": str(tmp_path / "home/data")}}
+    cluster = make_cluster({"dc1": [1]}, sections | {"rocksdb": {"backup_path": str(tmp_path / "backups")}})
+    cluster["node1"].command("SAVE")
+    cluster["node1"].stop()
+    (tmp_path / "home/data").rename(tmp_path / "old")
+    os.chown(tmp_path / "home", SERVICE, SERVICE)
+
+    assert forking.run("restore", "--node", "node1", cluster.directory / "cluster.toml").returncode == 0
+
+    assert {path.stat().st_uid for path in (tmp_path / "home").rglob("*")} == {SERVICE}

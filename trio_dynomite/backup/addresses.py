@@ -1,0 +1,38 @@
+"""The addresses of destinations and of backups: paths, or URLs."""
+
+import os
+from pathlib import Path
+
+from trio_dynomite.backup.destination import Destination, Directory
+from trio_dynomite.backup.manifest import SUFFIX
+from trio_dynomite.config.backup import BUCKET, destination
+from trio_dynomite.config.checks import install_command
+from trio_dynomite.errors import BackupError
+from trio_dynomite.storage.backup_names import time_in
+
+
+def opened(address: str) -> Destination:
+    """Return the destination at a path or a URL. Raises BackupError."""
+    try:
+        address = destination(address)
+    except ValueError as why:
+        raise BackupError(f"the destination {why}") from None
+    if not address.startswith(BUCKET):
+        return Directory(Path(address).absolute())
+    try:
+        from trio_dynomite.backup.bucket import Bucket
+    except ImportError:
+        raise BackupError(f"backups in S3 need the package boto3: {install_command('boto3')}") from None
+    return Bucket(address)
+
+
+def absolute(address: str) -> str:
+    """Return an address that means the same in another working directory."""
+    return address.rstrip("/") if "://" in address else os.path.abspath(address)
+
+
+def split(address: str) -> tuple[str, str]:
+    """Return the destination in an address, and the name of the backup at its end, or ""."""
+    folder, _, last = address.rstrip("/").rpartition("/")
+    name = last.removesuffix(SUFFIX)
+    return (address, "") if time_in(name) is None else (folder or ".", name)

@@ -1,0 +1,94 @@
+"""Where backups are kept: named objects in a directory, or in a bucket (`bucket.py`). All methods block."""
+
+import os
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import NamedTuple, Protocol
+
+from attrs import frozen
+
+from trio_dynomite.errors import BackupError
+from trio_dynomite.storage.files import write_whole
+
+
+class Listed(NamedTuple):
+    """An object."""
+
+    size: int
+    written_s: float
+    """By the destination's clock."""
+
+
+class Destination(Protocol):
+    """Its methods raise BackupError. `str` gives its address."""
+
+    def put(self, name: str, data: bytes) -> None:
+        """Store an object durably, and as a whole or not at all."""
+
+    def get(self, name: str) -> bytes | None:
+        """Return an object; None if it is missing."""
+
+    def delete(self, name: str) -> None:
+        """Delete an object, if it exists."""
+
+    def listed(self, folder: str = "") -> dict[str, Listed]:
+        """Return all objects below a folder by their whole names. For "", only those of no folder."""
+
+
+@frozen
+class Directory:
+    """A destination in the file system."""
+
+    path: Path
+
+    def __str__(self) -> str:
+        return str(self.path)
+
+    def put(self, name: str, data: bytes) -> None:
+        """As in `Destination`."""
+        with _failing(self.path / name, "written"):
+            (self.path / name).parent.mkdir(parents=True, exist_ok=True)
+            write_whole(self.path / name, [data])
+
+    def get(self, name: str) -> bytes | None:
+        """As in `Destination`."""
+        with _failing(self.path / name, "read"):
+            try:
+                return (self.path / name).read_bytes()
+            except FileNotFoundError:
+                return None
+
+    def delete(self, name: str) -> None:
+        """As in `Destination`."""
+        with _failing(self.path / name, "deleted"):
+            (self.path / name).unlink(missing_ok=True)
+
+    def listed(self, folder: str = "") -> dict[str, Listed]:
+        """As in `Destination`."""
+        with _failing(self.path / folder, "read"):
+            return dict(self._below(folder))
+
+    def _below(self, folder: str) -> Iterator[tuple[str, Listed]]:
+        try:
+            entries = [*os.scandir(self.path / folder)]
+        except FileNotFoundError:
+            return
+        for entry in entries:
+            name = f"{folder}/{entry.name}" if folder else entry.name
+            if not entry.is_dir():
+                try:
+                    facts = entry.stat()
+                except FileNotFoundError:  # it was renamed or deleted meanwhile
+                    continue
+                yield name, Listed(facts.st_size, facts.st_mtime)
+            elif folder:
+                yield from self._below(name)
+
+
+@contextmanager
+def _failing(path: Path, done: str) -> Iterator[None]:
+    try:
+        yield
+    except OSError as why:
+        raise BackupError(f"{path} cannot be {done}: {why.strerror}") from None

@@ -1,0 +1,156 @@
+"""Lead one backup: choose a rack, ask its nodes for their parts, and write the manifest."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Awaitable, Callable, Collection, Mapping
+from typing import TYPE_CHECKING, Any
+
+import msgspec
+import trio
+from attrs import define, field
+
+from trio_dynomite import __version__
+from trio_dynomite.backup import catalog, manifest
+from trio_dynomite.backup.destination import Destination
+from trio_dynomite.backup.manifest import PARTS, SUFFIX, Manifest, Part
+from trio_dynomite.backup.sending import UNASKED_S
+from trio_dynomite.backup.uploading import in_thread
+from trio_dynomite.cluster.links.link import LOST
+from trio_dynomite.errors import BackupError
+from trio_dynomite.model import NodeState
+from trio_dynomite.protocol.calls import BackupRun, NodeCall, SendPart, SentPart
+from trio_dynomite.storage.backup_names import name_after
+from trio_dynomite.topology.ring import Ring
+
+if TYPE_CHECKING:
+    from trio_dynomite.coordinator.coordinator import Coordinator
+
+Ask = Callable[[str, NodeCall], Awaitable[Any]]
+"""Sends a call to a node, which may be this one. Returns the answer, or LOST."""
+Rack = tuple[str, ...]
+"""The names of its nodes."""
+OLD_VERSION = "backups of the cluster need version 0.4.0 on all nodes"
+_ATTEMPTS = 3
+_ASK_S = 0.2
+_RACK_S = 10.0
+"""How long a backup waits for a rack whose nodes all serve."""
+
+
+def racks_of(ring: Ring, datacenter: str) -> list[Rack]:
+    """Return the racks that have all ranges, in the order in which they are asked.
+
+    A fixed order lets backups share their files. The first rack may have all primaries, so it comes last."""
+    owners: dict[tuple[str, str], list[str]] = {}
+    for name in [name for part in ring.ranges for name in part.placement.all]:
+        owners.setdefault(ring.nodes[name].place, []).append(name)
+    places = sorted(owners, key=lambda place: (place[0] == datacenter, place), reverse=True)
+    return [tuple(sorted({*owners[place]})) for place in places if len(owners[place]) == len(ring.ranges)]
+
+
+def serving(coordinator: Coordinator) -> set[str]:
+    """Return the nodes that serve, as far as this one knows."""
+    roster = coordinator.roster
+    names = {name for name, peer in roster.peers.items() if peer.is_up and peer.state is NodeState.NORMAL}
+    return names | {roster.node.name} if roster.own.state is NodeState.NORMAL else names
+
+
+def cluster_id_of(coordinator: Coordinator) -> str:
+    """Return the id as INFO has it; "" while the cluster has none."""
+    number = coordinator.cluster.identity.cluster
+    return f"{number:016x}" if number else ""
+
+
+@define(eq=False, repr=False)
+class Lead:
+    """One backup. Its methods raise BackupError."""
+
+    coordinator: Coordinator
+    cluster: str
+    ask: Ask
+    destination: Destination
+    run: BackupRun
+    """Gets the progress."""
+    _failed: list[Rack] = field(factory=list)
+
+    async def make(self) -> Manifest:
+        """Make the backup."""
+        failures: list[str] = []
+        while len(failures) < _ATTEMPTS:
+            rack = await self._usable_rack(failures)
+            names = await in_thread(catalog.listed, self.destination)
+            try:
+                made = await self._of_rack(rack, name_after(names, time.time_ns() // 1_000_000))
+            except BackupError as why:
+                failures.append(str(why))
+                self._failed.append(rack)
+            else:
+                await in_thread(self._finish, made)
+                return made
+        raise BackupError("; then ".join(dict.fromkeys(failures)))
+
+    async def _usable_rack(self, failures: list[str]) -> Rack:
+        coordinator, self.run.doing = self.coordinator, "waits for a rack whose nodes all serve"
+        with trio.move_on_after(_RACK_S):
+            while True:
+                racks, able = (
+                    racks_of(coordinator.table.ring, coordinator.node.datacenter),
+                    serving(coordinator),
+                )
+                if usable := [rack for rack in racks if able.issuperset(rack)]:
+                    return min(usable, key=self._failed.count)
+                await trio.sleep(_ASK_S)
+        missing = ", ".join(sorted({name for rack in racks for name in rack} - able))
+        why = f"a backup needs a rack whose nodes all serve, but these do not: {missing}"
+        raise BackupError("; then ".join([*failures, why]))
+
+    async def _of_rack(self, rack: Rack, name: str) -> Manifest:
+        call = SendPart(name, str(self.destination), self.coordinator.table.ring.digest, is_commit_log=True)
+        logs = await self._ask_all(rack, call)
+        parts = await self._ask_all(rack, msgspec.structs.replace(call, is_commit_log=False))
+        return Manifest(
+            name=name,
+            cluster=self.cluster,
+            cluster_id=cluster_id_of(self.coordinator),
+            version=__version__,
+            parts=[msgspec.json.decode(one.result, type=Part) for one in parts],
+            commit_logs=[each for one in logs for each in msgspec.json.decode(one.result, type=list[bytes])],
+            unread=sorted({datacenter for one in (*logs, *parts) for datacenter in one.unread}),
+        )
+
+    async def _ask_all(self, rack: Rack, call: SendPart) -> Collection[SentPart]:
+        """Repeat the call until all nodes have a result."""
+        states = {name: SentPart() for name in rack}
+        answered_s = dict.fromkeys(rack, trio.current_time())
+        while waiting := [name for name, state in states.items() if not state.result]:
+            for name in waiting:
+                if (answer := await self.ask(name, call)) is None:
+                    raise BackupError(f"{OLD_VERSION}: upgrade {name}")
+                if answer is not LOST:
+                    states[name], answered_s[name] = answer, trio.current_time()
+                elif (
+                    name not in serving(self.coordinator)
+                    or trio.current_time() > answered_s[name] + UNASKED_S
+                ):
+                    raise BackupError(f"{name} has stopped answering")
+                if states[name].failure:
+                    raise BackupError(f"{name}: {states[name].failure}")
+            self._note(states)
+            await trio.sleep(_ASK_S if any([not state.result for state in states.values()]) else 0)
+        return states.values()
+
+    def _note(self, states: Mapping[str, SentPart]) -> None:
+        run, each = self.run, states.values()
+        run.doing = next((f"{name} {one.doing}" for name, one in states.items() if one.doing), "")
+        run.done_bytes, run.bytes = sum([one.done for one in each]), sum([one.total for one in each])
+        run.sent_bytes, run.nodes = sum([one.sent for one in each]), [*states]
+
+    def _finish(self, made: Manifest) -> None:
+        sizes = {name: one.size for name, one in self.destination.listed(PARTS).items()}
+        for name, chunk in made.chunks.items():
+            if why := catalog.why_incomplete(chunk, sizes.get(name)):
+                raise BackupError(
+                    f"{self.destination}/{name} {why} for {self.coordinator.node.name}. All nodes must see"
+                    " the same destination: use S3, or a directory on a shared file system"
+                )
+        self.destination.put(made.name + SUFFIX, manifest.encode(made))

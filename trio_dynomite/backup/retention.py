@@ -1,0 +1,38 @@
+"""Delete what a new backup has made needless."""
+
+import re
+from collections.abc import Mapping
+
+from trio_dynomite.backup.catalog import Catalog, catalog, listed
+from trio_dynomite.backup.destination import Destination, Listed
+from trio_dynomite.backup.manifest import PARTS, SUFFIX, Manifest
+
+_STRAY_S = 86400.0
+"""A chunk of no manifest stays for so long, since its backup may be under way."""
+_OURS = re.compile(rf"{PARTS}/[^/]+/[0-9a-f]{{64}}(\.tmp)?")
+
+
+def prune(destination: Destination, newest: Manifest, keep: int | None) -> None:
+    """Keep so many backups of the cluster, or all for None. Blocks, and raises BackupError."""
+    now_s = listed(destination)[newest.name].written_s
+    for name in needless(catalog(destination), destination.listed(PARTS), newest, keep, now_s):
+        destination.delete(name)
+
+
+def needless(
+    found: Catalog, objects: Mapping[str, Listed], newest: Manifest, keep: int | None, now_s: float
+) -> list[str]:
+    """Return the objects to delete, manifests first."""
+    backups = {name: one for name, one in found.items() if isinstance(one, Manifest)}
+    older = [name for name, one in backups.items() if one.cluster_id == newest.cluster_id]
+    older = [name for name in older if name != newest.name]
+    gone = [] if keep is None else older[: max(len(older) + 1 - keep, 0)]
+    manifests = [name + SUFFIX for name in gone]
+    if len(backups) < len(found):  # a newer version may read that manifest, and need its chunks
+        return manifests
+    needed = {chunk for name, one in backups.items() if name not in gone for chunk in one.chunks}
+    freed = {chunk for name in gone for chunk in backups[name].chunks}
+    stray = {
+        name for name, one in objects.items() if _OURS.fullmatch(name) and one.written_s < now_s - _STRAY_S
+    }
+    return [*manifests, *sorted((freed | stray) - needed)]

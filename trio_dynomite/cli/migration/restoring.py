@@ -1,0 +1,207 @@
+"""Run `trio-dynomite restore --cluster`: verify a backup, and import its parts one after the other.
+
+Until the end, a key in the cluster names the backup. So a repetition may find the keys of the first attempt,
+and takes the same backup, even if the schedule has made a newer one.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import signal
+import sys
+import tempfile
+import time
+from argparse import Namespace
+from collections.abc import AsyncIterator, Iterator, Sequence
+from importlib.util import find_spec
+from pathlib import Path
+from typing import TypeVar
+
+import trio
+from attrs import asdict, define
+
+from trio_dynomite.admin import words
+from trio_dynomite.backup import catalog
+from trio_dynomite.backup.addresses import opened, split
+from trio_dynomite.backup.destination import Destination
+from trio_dynomite.backup.manifest import Manifest
+from trio_dynomite.backup.uploading import in_thread
+from trio_dynomite.cli.migration import target
+from trio_dynomite.cli.migration.arguments import is_configuration, target_options
+from trio_dynomite.cli.migration.backups import of_part
+from trio_dynomite.cli.migration.comparison import Sample
+from trio_dynomite.cli.migration.copying import Copy, in_pieces
+from trio_dynomite.cli.migration.entries import Entry, Item
+from trio_dynomite.cli.migration.nursery import open_nursery
+from trio_dynomite.cli.migration.outcome import (
+    COMPLETE,
+    DIFFERENT,
+    INTERRUPTED,
+    LOG_EVERY_S,
+    UNUSABLE,
+    Outcome,
+    Progress,
+    described,
+    state,
+)
+from trio_dynomite.cli.migration.server import now_ms
+from trio_dynomite.client.errors import ClientError
+from trio_dynomite.commands.dump.export import Request
+from trio_dynomite.config import load
+from trio_dynomite.config.checks import install_command
+from trio_dynomite.errors import BackupError, ConfigError, MigrationError
+from trio_dynomite.storage.files import free_bytes
+from trio_dynomite.wording import counted
+
+MARKER = b"trio-dynomite:restoring"
+_SAMPLE = 1000
+_FLUSH_S = 1.0
+"""Other datacenters get a flush a moment later, and their clocks may be behind its timestamp."""
+_AGAIN = "Run the same command to begin again."
+_T = TypeVar("_T")
+
+
+def run(options: Namespace) -> int:
+    """Restore the backup. Returns the exit code."""
+    work = _Restore(options)
+    try:
+        outcome = trio.run(work.run)
+    except (BackupError, MigrationError, ConfigError, OSError) as error:
+        why = f"{error}; TMPDIR chooses the folder for a part" if isinstance(error, OSError) else str(error)
+        _say(f"{why.rstrip('.')}.\n{_AGAIN if work.has_begun else 'The cluster was not changed.'}")
+        return UNUSABLE
+    if outcome is None:
+        _say(f"Interrupted. {_AGAIN}")
+        return INTERRUPTED
+    facts = asdict(outcome) | {"is_complete": outcome.is_complete, "backup": work.path}
+    sys.stdout.write(f"{json.dumps(facts, indent=1) if options.json else described(outcome)}\n")
+    return COMPLETE if outcome.is_complete else DIFFERENT
+
+
+def _say(text: str) -> None:
+    sys.stderr.write(("\r\x1b[K" if sys.stderr.isatty() else "") + text + "\n")
+
+
+@define(eq=False)
+class _Restore:
+    options: Namespace
+    path: str = ""
+    has_begun: bool = False
+    _doing: str = ""
+    """The progress, unless keys are being copied."""
+
+    async def run(self) -> Outcome | None:
+        """Return None after a signal."""
+        address, name = split(self.options.source or self._configured())
+        to, outcome = target_options(self.options.file, base_port=self.options.port), None
+        async with open_nursery() as nursery, target.opened(to, _say) as cluster:
+            copy = Copy(cluster, cluster.put, Sample(_SAMPLE))
+            nursery.start_soon(_stop_at_signal, nursery.cancel_scope)
+            progress = Progress(
+                lambda: self._doing or state(copy.read, copy.expected, copy.began_s), LOG_EVERY_S
+            )
+            self._doing = f"Reading {address}"
+            nursery.start_soon(progress.run)
+            outcome = await self._restore(copy, await in_thread(opened, address), name)
+            nursery.cancel_scope.cancel()
+        return outcome
+
+    def _configured(self) -> str:
+        file = self.options.file
+        found = (
+            load(file, os.environ, self.options.set).backup.destination if is_configuration(file) else None
+        )
+        if found is None:
+            raise MigrationError("there is no source: give it with --from, or set backup.destination")
+        return found
+
+    async def _restore(self, copy: Copy, source: Destination, name: str) -> Outcome:
+        cluster, found = copy.target, await in_thread(catalog.catalog, source)
+        await cluster.inspect()
+        begun = (await _ask(cluster, "GET", MARKER) or b"").decode(errors="replace")
+        backup = catalog.chosen(found, name or (begun if begun in found else ""), str(source))
+        self.path, copy.expected = f"{source}/{backup.name}", backup.keys
+        _say(words.clean(f"Restoring {self.path}: {counted(backup.keys, 'key')} of {backup.cluster}"))
+        may_have_keys = self.options.replace or begun == backup.name
+        await self._refuse_keys(cluster, may_have_keys=may_have_keys)
+        await self._verify(source, backup)
+        await self._refuse_keys(cluster, may_have_keys=may_have_keys)
+        self.has_begun = True
+        if self.options.replace:
+            await _ask(cluster, "FLUSHALL")
+            await _ask(cluster, "FUNCTION", "FLUSH")
+            await trio.sleep(_FLUSH_S)
+        await _ask(cluster, "SET", MARKER, backup.name)
+        copy.began_s = time.monotonic()
+        await copy.run(self._pieces(source, backup))
+        await _ask(cluster, "DEL", MARKER)
+        return await copy.compare(None, None)
+
+    async def _refuse_keys(self, cluster: target.Target, *, may_have_keys: bool) -> None:
+        if not may_have_keys and await cluster.used_databases():
+            raise MigrationError(
+                f"the cluster at {cluster.name} has keys. To delete all its keys and functions, add --replace"
+            )
+
+    async def _verify(self, source: Destination, backup: Manifest) -> None:
+        chunks, done, faults = backup.chunks, 0, list[str]()
+        total = words.size(backup.size)
+        async for name, fault in _in_threads(catalog.verified(source, chunks)):
+            done += chunks[name].size
+            self._doing = f"Verifying: {words.size(done)} of {total}"
+            faults += filter(None, [fault])
+        if faults:
+            raise BackupError(f"The backup cannot be restored: {catalog.summary(faults)}")
+        _check_readable(backup)
+
+    async def _pieces(self, source: Destination, backup: Manifest) -> AsyncIterator[Sequence[Item]]:
+        for part in backup.parts:
+            with tempfile.TemporaryDirectory(prefix="restore-") as folder:
+                done = 0
+                async for size in _in_threads(catalog.download(source, part, Path(folder))):
+                    done += size
+                    self._doing = f"Fetching the part of {part.node}: {words.size(done)}"
+                self._doing = ""
+                is_first = part is backup.parts[0]
+                with of_part(Path(folder), part.spans, backup.commit_logs, now_ms()) as items:
+                    async for piece in in_pieces(
+                        item for item in items if _is_wanted(item, is_first=is_first)
+                    ):
+                        yield piece
+
+
+def _check_readable(backup: Manifest) -> None:
+    """Raise MigrationError if a part would fail only after the flush, or after other parts."""
+    if any(["CURRENT" in part.files for part in backup.parts]) and find_spec("rocksdict") is None:
+        raise MigrationError(f"this backup needs the package rocksdict: {install_command('rocksdict')}")
+    needed = max([sum([chunk.size for _, chunk in part.chunks()]) for part in backup.parts])
+    if (free := free_bytes(Path(tempfile.gettempdir()))) < needed:
+        raise MigrationError(
+            f"a part needs {words.size(needed)} in {tempfile.gettempdir()}, which has {words.size(free)}."
+            " TMPDIR chooses another folder"
+        )
+
+
+def _is_wanted(item: Item, *, is_first: bool) -> bool:
+    """Each part has all functions. A backup from during a restore has its marker."""
+    return (item.database, item.key) != (0, MARKER) if isinstance(item, Entry) else is_first
+
+
+async def _ask(cluster: target.Target, *words: bytes | str) -> bytes | None:
+    request: Request = words
+    (reply,) = await cluster.execute(0, [request])
+    if isinstance(reply, ClientError):
+        raise MigrationError(f"{cluster.name} has refused {words[0]!s}: {reply}")
+    return reply if isinstance(reply, bytes) else None
+
+
+async def _in_threads(steps: Iterator[_T]) -> AsyncIterator[_T]:
+    while (step := await in_thread(next, steps, None)) is not None:
+        yield step
+
+
+async def _stop_at_signal(scope: trio.CancelScope) -> None:
+    with trio.open_signal_receiver(signal.SIGINT, signal.SIGTERM) as signals:
+        async for _ in signals:
+            scope.cancel()
