@@ -237,3 +237,13 @@ def test_removing_the_last_node_of_a_rack_needs_whole_racks() -> None:
     cluster_map = finished(changes.remove(first(SLOT_COUNT), ["rack1", "rack2"], whole_racks=True))
 
     assert [share.name for share in cluster_map.shares] == ["rack3"]
+
+
+def test_a_move_says_for_whom_it_waits() -> None:
+    moving = changes.join(first(FEW), "new", PLACES[0], 1)
+    awaited = []
+    while moving.is_moving:
+        behind = replace(READY, has_all_data=False, has_copied=False, is_empty=False)
+        awaited.append(steps.next_step(moving, dict.fromkeys(steps.to_ask(moving), behind), ()).awaited)
+        moving = stepped(moving)
+    assert awaited == ["new to copy and compare the new slots", "new to read the last writes"]

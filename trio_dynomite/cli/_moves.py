@@ -1,6 +1,5 @@
 """What `join`, `replace`, `remove` and `rebalance` share: change the plan, and watch the moves."""
 
-import re
 import time
 from argparse import ArgumentParser, Namespace
 from collections.abc import Callable, Mapping
@@ -115,8 +114,8 @@ def progress_text(plan: Document, document: Document) -> str:
         return f"Stuck: {stuck[0]['detail']}"
     jobs = [job for job in document["work"] if job["kind"] == "move"]
     left, size = sum([job["slots_left"] for job in jobs]), sum([job["bytes"] for job in jobs])
-    details = [problem["detail"] for problem in document["problems"] if problem["kind"] == "slots_moving"]
-    if not left and (awaited := re.search(r"The move waits for [^.]*(\.\S[^.]*)*", " ".join(details))):
+    sentences = [one for problem in document["problems"] for one in problem["detail"].split(". ")]
+    if not left and (awaited := [one for one in sentences if one.startswith("The move waits for")]):
         return awaited[0]
     if not plan["slots_to_move"]:
         return "The new owners serve; the former ones hand over the rest"

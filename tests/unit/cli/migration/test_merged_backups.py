@@ -10,7 +10,7 @@ from tests.integration.released_data import unpack
 from tests.rocks import keyspace
 from tests.unit.topology.test_ring import node
 from tests.writes import NOW
-from trio_dynomite.cli.migration.backups import backups_at, merged
+from trio_dynomite.cli.migration.backups import backups_at, merged, of_part
 from trio_dynomite.cli.migration.entries import Entry
 from trio_dynomite.commands.dump.dump import decode
 from trio_dynomite.coordinator.locks.messages import bodies_of
@@ -87,10 +87,24 @@ def test_only_a_backup_from_after_a_gc_horizon_has_new_counters(
     assert ((0, b"counter") in read(tmp_path)) == is_copied
 
 
+def transaction_at(version: int) -> bytes:
+    return encode_body(bodies_of([(1, [PUT, redis_slot(b"changed"), b"changed", version, b"new", 0])]))
+
+
+def test_a_part_gives_only_its_spans_and_the_transactions_of_the_manifest(tmp_path: Path) -> None:
+    stamps: list[int] = []
+    back_up(tmp_path / "part", early, lambda ks: stamps.append(ks.clock.next() >> NODE_BITS))
+    slot = redis_slot(b"changed")
+
+    with of_part(tmp_path / "part", [(slot, slot)], [transaction_at(stamps[0])], NOW) as items:
+        found = [(one.key, decode(one.payload)[1]) for one in items if isinstance(one, Entry)]
+
+    assert found == [(b"changed", b"new")]
+
+
 def test_a_transaction_that_is_only_in_the_commit_log_is_copied(tmp_path: Path) -> None:
     def commit(ks: StoreKeyspace) -> None:
-        effect = [PUT, redis_slot(b"changed"), b"changed", ks.clock.next() >> NODE_BITS, b"new", 0]
-        element = encode_body(bodies_of([(1, effect)]))
+        element = transaction_at(ks.clock.next() >> NODE_BITS)
         StoreKeyspace.list_at(ks, commit_log_of("dc1")).push([element], left=False)
 
     back_up(tmp_path / "node1", early)
