@@ -47,7 +47,7 @@ def serving(reader: Reader, folder: str, port: int, names: tuple[str, ...] = NOD
 def shape(text: str) -> str:
     """Output without what differs between runs and terminals."""
     text = re.sub(r"\x1b\[[\d;]*m|\(.*?\)", "", text)
-    return " ".join(re.sub(r"\d+T[\d.]+Z|\b\d[\d.]* (ms|s|min|k?B)\b", "TIME", text).split())
+    return " ".join(re.sub(r"\d+T[\d.]+Z|\b\d[\d.]* (ms|s|min|(Ki)?B)\b", "TIME", text).split())
 
 
 def run_as_shown(reader: Reader, line: str, folder: str, more: str = "") -> None:
@@ -101,6 +101,7 @@ def back_up_rocksdb(reader: Reader, port: int) -> None:
     with serving(reader, "rocksdb", port) as client:
         assert client.get("greeting") == b"hello"
         assert "may have lost" in reader.run("trio-dynomite status", AS_ON_A_TERMINAL, folder="rocksdb")
+        reader.run("repair now", folder="rocksdb")
 
 
 def back_up_redis(reader: Reader, port: int) -> None:
