@@ -1,16 +1,24 @@
 """What an operator sees before trouble comes, and files that root makes for a service."""
 
 import os
+import signal
+import tempfile
+from contextlib import ExitStack
+from pathlib import Path
 
 import pytest
+import redis
 
 from tests.integration import forking
 from tests.integration.admin_port import get, has_problem
 from tests.integration.cluster import key_led_by
+from trio_dynomite.config.edits import Edit
+from trio_dynomite.config.file import ConfigFile
 from trio_dynomite.testing.local import free_ports, wait_until
 
 pytestmark = pytest.mark.integration
 
+ONE_NODE = 'cluster.base_port = 7000\n[[nodes]]\nname = "node1"\nrack = "rack1"\n'
 SERVICE = 10001
 
 
@@ -41,16 +49,43 @@ def test_the_load_of_a_primary_includes_forwarded_requests(make_cluster):
 def test_a_node_starts_from_the_file_of_join_while_cluster_toml_lacks_it(make_cluster):
     cluster = make_cluster({"dc1": [1]}, {"cluster": {"name": "local", "seeds": []}})
     file, first = cluster.directory / "cluster.toml", cluster["node1"]
-    place = ("--rack", "rack2", "--name", "new", "--host", first.host, "--base-port", min(free_ports(10)))
-    assert (
-        forking.run(
-            "join", f"{first.host}:{first.peer_port}", *place, "--no-start", "--file", file
-        ).returncode
-        == 0
-    )
+    port, seed = min(free_ports(10)), f"{first.host}:{first.peer_port}"
+    join = ("join", seed, "--rack", "rack2", "--name", "new", "--host", first.host, "--base-port", port)
+    assert "--add" not in forking.run(*join, "--no-start", "--file", file).stderr
+    assert "rebalance --add new" in forking.run(*join, "--no-start", "--file", file).stderr
 
-    with forking.running(file, "--node", "new"):
+    with forking.running(file, "--node", "new") as command, redis.Redis(first.host, port) as new:
         wait_until(lambda: first.sees("new"), "it has joined")
+        table = "[[nodes]]" + file.with_name("new.toml").read_text().partition("[[nodes]]")[2]
+        file.write_text(f"limits.clients = 777\n{file.read_text()}\n{table}")
+        command.process.send_signal(signal.SIGHUP)
+        wait_until(lambda: new.config_get("maxclients") == {"maxclients": "777"}, "it reads cluster.toml")
+        new.config_set("maxclients", 888)
+        new.config_rewrite()
+
+    assert "limits.clients = 888" in file.read_text()
+
+
+def test_a_service_rewrites_its_file_whose_group_is_root():
+    if os.geteuid():
+        pytest.skip("only root can give files away")
+    with tempfile.TemporaryDirectory() as folder:
+        (file := Path(folder, "cluster.toml")).write_text(ONE_NODE)
+        file.chmod(0o600)
+        ConfigFile(file).change([Edit("limits.clients", 400)])  # the service may not be able to import
+        for path in (folder, file):
+            os.chown(path, SERVICE, 0)
+        with ExitStack() as stack:
+            for change, new, old in (
+                (os.setgroups, [], os.getgroups()),
+                (os.setegid, SERVICE, os.getegid()),
+                (os.seteuid, SERVICE, 0),
+            ):
+                change(new)
+                stack.callback(change, old)
+            ConfigFile(file).change([Edit("limits.clients", 500)])
+
+        assert ConfigFile(file).load().limits.clients == 500
 
 
 def test_restore_as_root_leaves_files_of_the_service(make_cluster, tmp_path):

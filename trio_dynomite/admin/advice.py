@@ -8,7 +8,7 @@ from typing import Any
 from attrs import astuple, evolve, frozen
 
 from trio_dynomite.admin import words
-from trio_dynomite.config.kinds import REDIS, ROCKSDB, SERVED
+from trio_dynomite.config.kinds import MEMORY, REDIS, ROCKSDB, SERVED
 from trio_dynomite.server.report.troubles import Trouble
 from trio_dynomite.topology.homes import UNCHOSEN
 
@@ -545,6 +545,11 @@ _ON_DISK = MappingProxyType(
     }
 )
 """More advice on a full disk, by engine and by platform."""
+_SNAPSHOT_ROOM = evolve(
+    ADVICE["disk_nearly_full"],
+    detail="It is {share} full. Writes go on, but without room for one more snapshot, none is written.",
+)
+"""For a node with its data in memory."""
 _DISCARDED_FAR = evolve(
     ADVICE["writes_discarded"],
     detail="Two datacenters have changed a key with the prefix {raw_reason} in ways that cannot be merged.",
@@ -568,6 +573,8 @@ def advice_for(
     limit = "the memory of its storage server" if engine in SERVED else "limits.max_memory"
     facts = _facts(name, trouble) | {"datacenter": datacenter, "memory_limit": limit}
     texts = _DISCARDED_FAR if trouble.kind == "writes_discarded" and trouble.reason else ADVICE[trouble.kind]
+    if trouble.kind == "disk_nearly_full" and engine == MEMORY:
+        texts = _SNAPSHOT_ROOM
     advice = Advice(*[_filled(part, facts) for part in astuple(texts)])
     if trouble.kind in ("disk_full", "disk_nearly_full"):
         more = [_ON_DISK.get(one or "") for one in (engine, platform)]

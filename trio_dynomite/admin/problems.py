@@ -326,7 +326,10 @@ def _down(document: Document, nodes: Sequence[Mapping[str, Any]], text: str, set
             f"kubectl describe pod {names[0]}",
         )
     elif settings.platform == SYSTEMD:
-        advice, command = f"{advice[:-1]}. On its machine, run:", f"systemctl start trio-dynomite@{names[0]}"
+        advice, command = (
+            f"{advice[:-1]}. On its machine, run:",
+            f"systemctl restart trio-dynomite@{names[0]}",
+        )
     elif names[0] not in settings.listed:
         command = ["FILE", *command]
         advice = f"{advice[:-1]}. FILE is cluster.toml, or the file that join or replace wrote:"

@@ -62,6 +62,7 @@ def run(options: Namespace, place: tuple[str, str], more: dict[str, Any]) -> int
     if (engine := _engine(found, place, more.get("replaces"))) != found.storage.engine:
         node["storage"] = engine
     path = Path(options.file).with_name(f"{_checked(name)}.toml")
+    may_have_left = path.exists() or name in [node.name for node in found.nodes]
     _write(path, Path(options.file), seeds, node | _ports(found, port) | more, engine)
     _warn_without_homes(found, place[0])
     _check_certificates(options, settings(str(path)))
@@ -72,6 +73,9 @@ def run(options: Namespace, place: tuple[str, str], more: dict[str, Any]) -> int
             f"Wrote {path}. {name} copies its share when you start it:\n  {again}\nWith systemd:\n"
             f"  systemctl enable --now --no-block {units}\n"
         )
+        if may_have_left and "replaces" not in more:  # a service must not rejoin each time that it starts
+            add = _program.suggested(options, "rebalance", "--add", ",".join(_names(name, found)))
+            sys.stderr.write(f"If it has left the cluster before, it gets no share until you run:\n  {add}\n")
         return DONE
     sys.stderr.write(f"{name} starts, and copies its share. To start it again later:  {again}\n")
     sys.stderr.flush()
@@ -197,6 +201,7 @@ def _write(path: Path, source: Path, seeds: list[tuple[str, int]], node: dict[st
 
     document = tomlkit.parse(read_text(source)).unwrap()
     document.setdefault("cluster", {})["seeds"] = [joined(*seed) for seed in seeds]
+    document.pop("nodes", None)  # the table comes last, from where operators copy it
     document["nodes"] = [node]
     if "replaces" in node:  # one node takes the place of one
         document["cluster"].pop("processes", None)

@@ -114,7 +114,7 @@ def progress_text(plan: Document, document: Document) -> str:
         return f"Stuck: {stuck[0]['detail']}"
     jobs = [job for job in document["work"] if job["kind"] == "move"]
     left, size = sum([job["slots_left"] for job in jobs]), sum([job["bytes"] for job in jobs])
-    sentences = [one for problem in document["problems"] for one in problem["detail"].split(". ")]
+    sentences: list[str] = [one for problem in document["problems"] for one in problem["detail"].split(". ")]
     if not left and (awaited := [one for one in sentences if one.startswith("The move waits for")]):
         return awaited[0]
     if not plan["slots_to_move"]:

@@ -11,7 +11,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
-from attrs import field, frozen
+from attrs import define, field
 
 from trio_dynomite.config import sources
 from trio_dynomite.config.changes import changes
@@ -22,7 +22,7 @@ from trio_dynomite.config.text import encoding_of
 from trio_dynomite.errors import ConfigError, ConfigProblem
 
 
-@frozen
+@define(eq=False)
 class ConfigFile:
     """A file, and the sources that override it."""
 
@@ -32,10 +32,20 @@ class ConfigFile:
     """`section.key=value` each."""
     base_port: int | None = None
     """Replaces the ports of all nodes."""
+    successor: tuple[str, str] | None = None
+    """The cluster's file and the node's name, while that lacks the node and `path` is the file of `join`."""
 
     def load(self) -> Settings:
         """Read all settings. Raises ConfigError."""
-        return self._load(self.path)
+        return self._load(self._present())
+
+    def _present(self) -> Path:
+        """Return the file that the next start would read. Raises ConfigError."""
+        if self.successor is not None:
+            path, name = self.successor
+            if name in [node.name for node in self._load(Path(path)).nodes]:
+                self.path, self.successor = Path(path), None
+        return self.path
 
     def _load(self, path: Path) -> Settings:
         return load(path, self.env, self.overrides, base_port=self.base_port, folder=self.path.parent)
@@ -68,7 +78,7 @@ class ConfigFile:
 
         The file is replaced atomically and keeps its mode and owner. Raises ConfigError if it cannot be
         changed, if `why_not` objects to its present settings, or if it would be invalid afterwards."""
-        path = self.path.resolve()  # a link itself stays
+        path = self._present().resolve()  # a link itself stays
         try:
             with _alone(path.parent):
                 return self._change(path, edits, why_not)
@@ -80,7 +90,7 @@ class ConfigFile:
     def _change(self, path: Path, edits: Sequence[AnyEdit], why_not: Callable[[Settings], str]) -> Settings:
         from trio_dynomite.config.rewriting import rewritten  # slow to import, and rarely needed
 
-        before, data = self.load(), path.read_bytes()
+        before, data = self._load(self.path), path.read_bytes()
         if reason := why_not(before):
             raise self._refused(reason)
         encoding = encoding_of(data)
@@ -129,7 +139,9 @@ def _beside(path: Path, data: bytes) -> Iterator[Path]:
         with open(fd, "wb") as file:
             old, new = path.stat(), os.fstat(fd)
             if (old.st_uid, old.st_gid) != (new.st_uid, new.st_gid):
-                os.fchown(fd, old.st_uid, old.st_gid)
+                # A service cannot keep the group root, which does not matter if that has no rights.
+                group_matters = old.st_mode & 0o070 or not os.geteuid()
+                os.fchown(fd, old.st_uid, old.st_gid if group_matters else -1)
             os.fchmod(fd, old.st_mode & 0o7777)
             file.write(data)
             file.flush()

@@ -277,7 +277,7 @@ def test_the_version_of_a_node_that_is_down_does_not_count() -> None:
     ("platform", "command"),
     [
         ("", "trio-dynomite --node b1"),
-        ("systemd", "systemctl start trio-dynomite@b1"),
+        ("systemd", "systemctl restart trio-dynomite@b1"),
         ("kubernetes", "kubectl describe pod b1"),
     ],
 )
@@ -293,6 +293,8 @@ def test_the_command_for_a_down_node_fits_the_platform(platform, command):
     ("kind", "engine", "words"),
     [
         ("disk_full", "rocksdb", ("MISCONF", "rocksdb.backup_path")),
+        ("disk_nearly_full", "rocksdb", ("MISCONF",)),
+        ("disk_nearly_full", "memory", ("snapshot",)),
         ("memory_full", "memory", ("OOM", "limits.max_memory")),
         ("memory_full", "redis", ("OOM", "its storage server")),
     ],
@@ -302,4 +304,4 @@ def test_advice_fits_the_engine_and_names_the_error_of_clients(kind, engine, wor
         document([node("a1", "a", engine=engine)]), {"a1": [Trouble(kind, NOW, reason="x")]}, SETTINGS
     )
 
-    assert all([word in only(found, kind)["advice"] for word in words])
+    assert all([word in only(found, kind)["detail"] + only(found, kind)["advice"] for word in words])

@@ -32,8 +32,9 @@ def run(options: argparse.Namespace) -> int:
     try:
         remarks: list[str] = []
         settings = load(options.file, os.environ, options.set, remarks.append, options.port)
+        successor = None
         if (joined := _file_of_joined(settings, options)) is not None:
-            options.file, remarks = joined, []
+            successor, options.file, remarks = (options.file, options.node), joined, []
             settings = load(joined, os.environ, options.set, remarks.append, options.port)
         if getattr(options, "parent_fd", None) is None:  # else the supervisor has printed them
             print("".join([f"{options.file}: {remark}\n" for remark in remarks]), end="", file=sys.stderr)
@@ -47,7 +48,7 @@ def run(options: argparse.Namespace) -> int:
 
         check_former_nodes(settings, options.file)
         if options.node is not None:
-            return run_one(settings, options)
+            return run_one(settings, options, successor)
         return run_all(settings, options)
     except ConfigError as error:
         print(error, file=sys.stderr)
@@ -105,8 +106,8 @@ def _unknown_node(settings: Settings, options: argparse.Namespace) -> str | None
     return f"--node {options.node}: {options.file} has no such node{hint}"
 
 
-def run_one(settings: Settings, options: argparse.Namespace) -> int:
-    """Run one node in this process."""
+def run_one(settings: Settings, options: argparse.Namespace, successor: tuple[str, str] | None) -> int:
+    """Run one node in this process. `successor` is as in `ConfigFile`."""
     if (problem := _unknown_node(settings, options)) is not None:
         print(problem, file=sys.stderr)
         return exits.MISUSE
@@ -128,7 +129,7 @@ def run_one(settings: Settings, options: argparse.Namespace) -> int:
         logs.get_logger().warning(
             "open files allow fewer clients than limits.clients; raise ulimit -n", clients=fits
         )
-    file = ConfigFile(options.file, os.environ, options.set, options.port)
+    file = ConfigFile(options.file, os.environ, options.set, options.port, successor)
     reload = Reload(options.node, own, file.load, file)
 
     # With this node's engine as the default, it would misjudge which other nodes keep their data.
