@@ -13,7 +13,7 @@ from tests.integration.admin_port import get, has_problem, request
 from tests.integration.cluster import QUORUM, Writers, client, set_all
 from tests.integration.every_type import WRITES, look
 from tests.integration.s3 import BUCKET, s3_server
-from trio_dynomite.cli.migration.restoring import MARKER
+from trio_dynomite.backup.manifest import MARKER
 from trio_dynomite.testing.local import wait_until
 
 pytestmark = pytest.mark.integration
@@ -158,7 +158,7 @@ def test_a_backup_survives_the_death_of_a_node_or_fails_clearly(make_cluster, tm
         assert "node1 has led it, and has stopped" in said(done)
 
 
-def test_an_interrupted_restore_is_repeated_with_the_same_backup(make_cluster, tmp_path):
+def test_an_interrupted_restore_is_not_backed_up_and_is_repeated(make_cluster, tmp_path):
     node = (cluster := make_cluster(SINGLE, sections()))["node1"]
     fill(node, 20_000, 10)
     first = backup(cluster, tmp_path)["path"]
@@ -167,11 +167,34 @@ def test_an_interrupted_restore_is_repeated_with_the_same_backup(make_cluster, t
     with forking.running(*words) as command:
         wait_until(lambda: node.command("DBSIZE") > 1, "keys arrive")
         command.process.send_signal(signal.SIGKILL)
-    assert 1 < backup(cluster, tmp_path)["keys"] < 20_000
+    assert "while it is restored" in said(run(cluster, "backup", "--to", tmp_path))
 
     done = forking.run(*words)
 
     assert (done.returncode, node.command("DBSIZE"), first in said(done)) == (0, 20_000, True)
+
+
+def test_restore_passes_over_a_node_that_hangs(make_cluster, tmp_path):
+    node = (cluster := make_cluster(None, sections()))["node2"]
+    node.command("SET", "kept", "1")
+    backup(cluster, tmp_path)
+    node.command("SET", MARKER, "of an abandoned restore")
+    node.command("FLUSHALL")
+    backup(cluster, tmp_path)
+    cluster["node1"].freeze()
+    wait_until(lambda: not node.sees("node1"), "node1 is down")
+
+    done = restore(cluster, tmp_path, "--replace")
+
+    assert (done.returncode, node.command("GET", "kept")) == (0, b"1"), said(done)
+    cluster["node1"].thaw()
+
+
+def test_a_single_node_follows_the_schedule(make_cluster, tmp_path):
+    cluster = make_cluster(SINGLE, sections(backup={"destination": str(tmp_path / "backups"), "every": "1s"}))
+
+    wait_until(lambda: cluster["node1"].log_text().count("cluster_backup.made") >= 2, "two backups")
+    assert "there is no backup in" in said(run(cluster, "backup", "--list", "--from", tmp_path / "mistyped"))
 
 
 def test_the_schedule_keeps_the_newest_backups_and_reports_a_failure(make_cluster, tmp_path):
@@ -187,9 +210,9 @@ def test_the_schedule_keeps_the_newest_backups_and_reports_a_failure(make_cluste
     broken = tmp_path / "broken"
     broken.touch()
     wait_until(lambda: _is_replaced(folder, broken), "the destination is no directory")
-    wait_until(lambda: has_problem(node, "cluster_backup_fails"), "the failure is reported")
+    wait_until(lambda: has_problem(cluster["node1"], "cluster_backup_fails"), "the failure is reported")
     folder.unlink()
-    wait_until(lambda: not has_problem(node, "cluster_backup_fails"), "the next backup is made")
+    wait_until(lambda: not has_problem(cluster["node1"], "cluster_backup_fails"), "the next backup is made")
 
 
 def _is_replaced(folder, file):

@@ -201,7 +201,7 @@ def test_dashboard_shows_unknown_values_as_dashes(dashboard: Dashboard) -> None:
     page = dashboard.show(answer)
     assert page.locator("h1").inner_text() == "Unknown whether every key can be read and written."
     assert (
-        page.locator("#nodes tbody tr", has_text="node1").locator(".figure").all_inner_texts() == [DASH] * 5
+        page.locator("#nodes tbody tr", has_text="node1").locator(".figure").all_inner_texts() == [DASH] * 7
     )
     page.locator("#nodes a", has_text="node1").click()
     dashboard.sees("h1", "node1 is serving.")

@@ -380,7 +380,7 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
         "cluster_backup_fails": Advice(
             WARNING,
             "The last backup of the cluster has failed",
-            "{reason}",
+            "Its error was: {raw_reason}.",
             "With a schedule, {name} tries again each minute. To try now:",
             ("backup",),
         ),

@@ -13,8 +13,8 @@ from attrs import define, field
 from trio_dynomite import __version__
 from trio_dynomite.backup import catalog, manifest
 from trio_dynomite.backup.destination import Destination
-from trio_dynomite.backup.manifest import PARTS, SUFFIX, Manifest, Part
-from trio_dynomite.backup.sending import UNASKED_S
+from trio_dynomite.backup.manifest import MARKER, PARTS, SUFFIX, Manifest, Part
+from trio_dynomite.backup.sending import UNASKED_S, Survey
 from trio_dynomite.backup.uploading import in_thread
 from trio_dynomite.cluster.links.link import LOST
 from trio_dynomite.errors import BackupError
@@ -31,6 +31,10 @@ Ask = Callable[[str, NodeCall], Awaitable[Any]]
 Rack = tuple[str, ...]
 """The names of its nodes."""
 OLD_VERSION = "backups of the cluster need version 0.4.0 on all nodes"
+_RESTORING = (
+    "the cluster is not backed up while it is restored. If `restore --cluster` was interrupted, run it again,"
+    f" or delete the key {MARKER.decode()}"
+)
 _ATTEMPTS = 3
 _ASK_S = 0.2
 _RACK_S = 10.0
@@ -56,9 +60,14 @@ def serving(coordinator: Coordinator) -> set[str]:
 
 
 def cluster_id_of(coordinator: Coordinator) -> str:
-    """Return the id as INFO has it; "" while the cluster has none."""
-    number = coordinator.cluster.identity.cluster
+    """Return the id as INFO has it; "" while the cluster has none. A single node gives that of its data."""
+    identity = coordinator.cluster.identity
+    number = identity.cluster or (0 if coordinator.roster.peers else identity.data)
     return f"{number:016x}" if number else ""
+
+
+def _surveys(answers: Collection[SentPart]) -> list[Survey]:
+    return [msgspec.json.decode(one.result, type=Survey) for one in answers]
 
 
 @define(eq=False, repr=False)
@@ -85,6 +94,8 @@ class Lead:
                 failures.append(str(why))
                 self._failed.append(rack)
             else:
+                if made is None:
+                    raise BackupError(_RESTORING)
                 await in_thread(self._finish, made)
                 return made
         raise BackupError("; then ".join(dict.fromkeys(failures)))
@@ -104,17 +115,22 @@ class Lead:
         why = f"a backup needs a rack whose nodes all serve, but these do not: {missing}"
         raise BackupError("; then ".join([*failures, why]))
 
-    async def _of_rack(self, rack: Rack, name: str) -> Manifest:
-        call = SendPart(name, str(self.destination), self.coordinator.table.ring.digest, is_commit_log=True)
+    async def _of_rack(self, rack: Rack, name: str) -> Manifest | None:
+        """Return None during a restore. A backup of its half would count as good, and push its source out."""
+        call = SendPart(name, str(self.destination), self.coordinator.table.ring.digest, is_survey=True)
         logs = await self._ask_all(rack, call)
-        parts = await self._ask_all(rack, msgspec.structs.replace(call, is_commit_log=False))
+        if any([one.is_restoring for one in _surveys(logs)]):
+            return None
+        parts = await self._ask_all(rack, msgspec.structs.replace(call, is_survey=False))
+        if any([one.is_restoring for one in _surveys(await self._ask_all(rack, call))]):
+            return None
         return Manifest(
             name=name,
             cluster=self.cluster,
             cluster_id=cluster_id_of(self.coordinator),
             version=__version__,
             parts=[msgspec.json.decode(one.result, type=Part) for one in parts],
-            commit_logs=[each for one in logs for each in msgspec.json.decode(one.result, type=list[bytes])],
+            commit_logs=[each for one in _surveys(logs) for each in one.commit_logs],
             unread=sorted({datacenter for one in (*logs, *parts) for datacenter in one.unread}),
         )
 
@@ -135,13 +151,14 @@ class Lead:
                     raise BackupError(f"{name} has stopped answering")
                 if states[name].failure:
                     raise BackupError(f"{name}: {states[name].failure}")
-            self._note(states)
+            self.run.doing = next((f"{name} {one.doing}" for name, one in states.items() if one.doing), "")
+            if not call.is_survey:
+                self._note(states)
             await trio.sleep(_ASK_S if any([not state.result for state in states.values()]) else 0)
         return states.values()
 
     def _note(self, states: Mapping[str, SentPart]) -> None:
         run, each = self.run, states.values()
-        run.doing = next((f"{name} {one.doing}" for name, one in states.items() if one.doing), "")
         run.done_bytes, run.bytes = sum([one.done for one in each]), sum([one.total for one in each])
         run.sent_bytes, run.nodes = sum([one.sent for one in each]), [*states]
 

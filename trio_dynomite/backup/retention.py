@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from trio_dynomite.backup.catalog import Catalog, catalog, listed
 from trio_dynomite.backup.destination import Destination, Listed
 from trio_dynomite.backup.manifest import PARTS, SUFFIX, Manifest
+from trio_dynomite.errors import BackupError
 
 _STRAY_S = 86400.0
 """A chunk of no manifest stays for so long, since its backup may be under way."""
@@ -14,8 +15,9 @@ _OURS = re.compile(rf"{PARTS}/[^/]+/[0-9a-f]{{64}}(\.tmp)?")
 
 def prune(destination: Destination, newest: Manifest, keep: int | None) -> None:
     """Keep so many backups of the cluster, or all for None. Blocks, and raises BackupError."""
-    now_s = listed(destination)[newest.name].written_s
-    for name in needless(catalog(destination), destination.listed(PARTS), newest, keep, now_s):
+    if (own := listed(destination).get(newest.name)) is None:
+        raise BackupError(f"{destination}/{newest.name}{SUFFIX} is gone")
+    for name in needless(catalog(destination), destination.listed(PARTS), newest, keep, own.written_s):
         destination.delete(name)
 
 
@@ -27,6 +29,9 @@ def needless(
     older = [name for name, one in backups.items() if one.cluster_id == newest.cluster_id]
     older = [name for name in older if name != newest.name]
     gone = [] if keep is None else older[: max(len(older) + 1 - keep, 0)]
+    if not newest.keys:  # as after a FLUSHALL, which the last one with keys can undo
+        last_with_keys = max([name for name in older if backups[name].keys], default="")
+        gone = [name for name in gone if name != last_with_keys]
     manifests = [name + SUFFIX for name in gone]
     if len(backups) < len(found):  # a newer version may read that manifest, and need its chunks
         return manifests

@@ -15,7 +15,7 @@ import trio
 from attrs import define, field
 from msgspec.structs import replace
 
-from trio_dynomite.backup.manifest import Part
+from trio_dynomite.backup.manifest import MARKER, Part
 from trio_dynomite.backup.uploading import Hashed, Upload
 from trio_dynomite.coordinator.catching_up import CatchUp
 from trio_dynomite.data.databases import commit_log_of
@@ -33,6 +33,13 @@ UNASKED_S = 15.0
 _LOOK_S = 0.05
 _BLOCKED_S, _READING_S = 10.0, 1800.0
 """How long a node waits for replicas that it lacks, and for the end of its syncs."""
+
+
+class Survey(msgspec.Struct):
+    """What a node has of the keys that concern the whole backup."""
+
+    commit_logs: list[bytes]
+    is_restoring: bool = False
 
 
 @define(eq=False)
@@ -87,25 +94,29 @@ class Sender:
     async def _failure_of(self, job: _Job) -> str:
         with job.scope:
             try:
-                work = self._commit_logs if job.call.is_commit_log else self._part
+                work = self._survey if job.call.is_survey else self._part
                 job.state.result = msgspec.json.encode(await work(job))
             except Exception as why:  # RocksDB's errors have no type of their own
                 return str(why) or repr(why)
             return ""
         return f"it was not asked for {UNASKED_S:g} s"
 
-    async def _commit_logs(self, job: _Job) -> list[bytes]:
+    async def _survey(self, job: _Job) -> Survey:
         table, store = self.coordinator.table, self.coordinator.store
         self.make_saver()
         names = [commit_log_of(datacenter) for datacenter in table.ring.owning_datacenters]
-        names = [name for name in names if table.of_key(name).is_replica]
+        names = [name for name in [*names, MARKER] if table.of_key(name).is_replica]
         await self._catch_up(job, set(map(store.slot_of, names)))
-        found, is_read = list[bytes](), trio.Event()
+        found, is_read = Survey([]), trio.Event()
 
         def read() -> None:
             if store.when_here(names, read):
-                for record in [store.get(store.slot_of(name), name) for name in names]:
-                    found.extend(() if record[VALUE] is None else record[COUNTS].items)
+                for name in names:
+                    record = store.get(store.slot_of(name), name)
+                    if name == MARKER:
+                        found.is_restoring = record[VALUE] is not None
+                    elif record[VALUE] is not None:
+                        found.commit_logs += record[COUNTS].items
                 is_read.set()
 
         self.turn(read)

@@ -124,7 +124,7 @@ def _rows(options: Namespace, address: str) -> list[Document]:
 
     address, name = split(address)
     found = catalog.catalog(destination := opened(address))
-    if name or (options.verify and not found):
+    if name or (not found and (options.verify or options.to)):
         found = {name: catalog.chosen(found, name, str(destination))}
     chunks = {at: one for its in found.values() if not isinstance(its, str) for at, one in its.chunks.items()}
     faults, done, total = dict[str, str](), 0, sum([chunk.size for chunk in chunks.values()])

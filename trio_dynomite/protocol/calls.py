@@ -573,13 +573,13 @@ class SentPart(Fields):
 
 
 class SendPart(NodeCall):
-    """Asks a node for its part of a backup, or first for the commit logs that it has."""
+    """Asks a node for its part of a backup, or for a `backup.sending.Survey` before and after that."""
 
     name, answer_form = b"send part", SentPart
     backup: str
     destination: str
     ring_digest: int
-    is_commit_log: bool
+    is_survey: bool
 
 
 class BackupRun(Fields):

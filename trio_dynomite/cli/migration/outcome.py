@@ -197,4 +197,4 @@ def state(done: int, expected: int, since_s: float) -> str:
         return f"{counted(done, 'key')}, {done / passed_s:,.0f} a second"
     share = min(done / expected, 1.0)
     left = f", {span(passed_s / share * (1 - share))} left" if share > 0.01 else ""
-    return f"{done:,} of {counted(expected, 'key')}, {done / passed_s:,.0f} a second{left}"
+    return f"{done:,} of {counted(max(done, expected), 'key')}, {done / passed_s:,.0f} a second{left}"

@@ -1,7 +1,7 @@
 """Run `trio-dynomite restore --cluster`: verify a backup, and import its parts one after the other.
 
 Until the end, a key in the cluster names the backup. So a repetition may find the keys of the first attempt,
-and takes the same backup, even if the schedule has made a newer one.
+and takes the same backup. That key also keeps the cluster from making backups.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from trio_dynomite.admin import words
 from trio_dynomite.backup import catalog
 from trio_dynomite.backup.addresses import opened, split
 from trio_dynomite.backup.destination import Destination
-from trio_dynomite.backup.manifest import Manifest
+from trio_dynomite.backup.manifest import MARKER, Manifest
 from trio_dynomite.backup.uploading import in_thread
 from trio_dynomite.cli.migration import target
 from trio_dynomite.cli.migration.arguments import is_configuration, target_options
@@ -54,7 +54,6 @@ from trio_dynomite.errors import BackupError, ConfigError, MigrationError
 from trio_dynomite.storage.files import free_bytes
 from trio_dynomite.wording import counted
 
-MARKER = b"trio-dynomite:restoring"
 _SAMPLE = 1000
 _FLUSH_S = 1.0
 """Other datacenters get a flush a moment later, and their clocks may be behind its timestamp."""
@@ -130,6 +129,7 @@ class _Restore:
         self.has_begun = True
         if self.options.replace:
             await _ask(cluster, "FLUSHALL")
+            await _ask(cluster, "SET", MARKER, backup.name)
             await _ask(cluster, "FUNCTION", "FLUSH")
             await trio.sleep(_FLUSH_S)
         await _ask(cluster, "SET", MARKER, backup.name)
@@ -163,11 +163,9 @@ class _Restore:
                     done += size
                     self._doing = f"Fetching the part of {part.node}: {words.size(done)}"
                 self._doing = ""
-                is_first = part is backup.parts[0]
+                is_first = part is backup.parts[0]  # each part has all functions
                 with of_part(Path(folder), part.spans, backup.commit_logs, now_ms()) as items:
-                    async for piece in in_pieces(
-                        item for item in items if _is_wanted(item, is_first=is_first)
-                    ):
+                    async for piece in in_pieces(one for one in items if is_first or isinstance(one, Entry)):
                         yield piece
 
 
@@ -181,11 +179,6 @@ def _check_readable(backup: Manifest) -> None:
             f"a part needs {words.size(needed)} in {tempfile.gettempdir()}, which has {words.size(free)}."
             " TMPDIR chooses another folder"
         )
-
-
-def _is_wanted(item: Item, *, is_first: bool) -> bool:
-    """Each part has all functions. A backup from during a restore has its marker."""
-    return (item.database, item.key) != (0, MARKER) if isinstance(item, Entry) else is_first
 
 
 async def _ask(cluster: target.Target, *words: bytes | str) -> bytes | None:

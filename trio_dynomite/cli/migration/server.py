@@ -6,6 +6,7 @@ import os
 import re
 import time
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from typing import Any
 
 import hiredis
@@ -39,6 +40,7 @@ TEMPORARY_CODES = TEMPORARY | (REFUSALS - {"MISCONF"}) | {"UNKNOWN", "BUSY"}
 """MISCONF does not pass by itself: a disk is full."""
 REDIRECTIONS = ("MOVED", "ASK")
 _AGAIN_S = 0.2
+_PROBE_S = 2.0
 _DATABASES = 16
 _GONE = -2
 
@@ -160,12 +162,14 @@ class Server:
         for left in reversed(range(len(options.seeds))):
             try:
                 self._stream = await _open(options, self.address)
+                self._reader, self._selected = hiredis.Reader(errors="replace"), 0
+                if left:
+                    await self._probe()
                 break
             except LostError:
                 if not left:
                     raise
                 self._seed += 1
-        self._reader, self._selected = hiredis.Reader(errors="replace"), 0
         if options.password:
             names = [options.username] if options.username else []
             self.checked("AUTH", *await self._exchange([("AUTH", *names, options.password)]))
@@ -173,6 +177,14 @@ class Server:
             self.checked(LEVEL, *await self._exchange([(LEVEL, options.level)]))
         if self.greeting:
             await self._exchange(self.greeting)
+
+    async def _probe(self) -> None:
+        """Raise LostError if the server hangs: its system accepts connections all the same."""
+        with trio.move_on_after(_PROBE_S), suppress(LostError):
+            await self._exchange([("PING",)])
+            return
+        await self.aclose()
+        raise LostError(f"{self.name} does not answer")
 
     async def _exchange(self, requests: Sequence[Request]) -> list[Any]:
         replies: list[Any] = []

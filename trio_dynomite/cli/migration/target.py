@@ -11,7 +11,7 @@ from contextlib import aclosing, asynccontextmanager
 from typing import Any
 
 import trio
-from attrs import define, field
+from attrs import define, evolve, field
 
 from trio_dynomite.cli.migration.cluster_ids import ClusterIds
 from trio_dynomite.cli.migration.entries import NEWEST, Entry, Library
@@ -127,6 +127,8 @@ class Target:
         """Learn the cluster's time and databases, and choose the consistency level."""
         async with aclosing(Server(self.options)) as server:
             await server.greet()
+            answering = sorted(self.options.seeds, key=lambda seed: seed != server.address)
+            self.options = evolve(self.options, seeds=tuple(answering))  # the others may hang
             moment, info, answer = await server.read(("TIME",), ("INFO",), (LEVEL, _QUORUM))
             self._ahead_ms = time_in(moment) - now_ms()
             (probe,) = await server.ask(("EXISTS", ""))
