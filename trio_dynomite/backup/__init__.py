@@ -14,4 +14,5 @@ rules:
    replicas.
 4. The leader writes the manifest last, when it has found all chunks.
 5. Only a new backup deletes older ones, and only those of its own cluster (`retention.py`).
+6. A cluster makes no backup while it is restored. The leader looks for the restore's key before and after.
 """
