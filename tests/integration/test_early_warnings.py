@@ -1,9 +1,11 @@
 """What an operator sees before trouble comes, and files that root makes for a service."""
 
 import os
+import re
 import signal
 import tempfile
 from contextlib import ExitStack
+from itertools import count
 from pathlib import Path
 
 import pytest
@@ -20,6 +22,24 @@ pytestmark = pytest.mark.integration
 
 ONE_NODE = 'cluster.base_port = 7000\n[[nodes]]\nname = "node1"\nrack = "rack1"\n'
 SERVICE = 10001
+
+
+def test_metrics_have_the_memory_of_a_redis_and_count_each_refused_write_once(make_cluster):
+    node = make_cluster({"dc1": [1]}, {"storage": {"engine": "redis"}, "redis": {"memory": "8mb"}})["node1"]
+    refused = 0
+    with redis.Redis(node.host, node.port) as client:
+        for number in count():
+            try:
+                client.set(str(number), bytes(50_000))
+            except redis.OutOfMemoryError:
+                if (refused := refused + 1) == 5:
+                    break
+
+    def figure(name):
+        return float(re.findall(rf"\ntrio_dynomite_{name}\S* (\S+)", get(node, "/metrics").text)[0])
+
+    assert (figure("writes_refused_total"), figure("memory_limit_bytes")) == (5, 8 << 20)
+    assert figure("keys_memory_bytes") > 4 << 20
 
 
 def test_a_disk_that_is_nearly_full_is_a_warning(make_cluster):

@@ -38,7 +38,7 @@ _OWN = {
     "keys": "Keys in this node's own copy",
     "memory_bytes": "Memory of this node's process",
     "memory_limit_bytes": "Memory that keys may take; 0 for no limit",
-    "keys_memory_bytes": "Memory of the keys; an estimate without limits.max_memory",
+    "keys_memory_bytes": "Memory of the keys, or of their Redis; an estimate without limits.max_memory",
     "disk_free_bytes": "Free space on the disk with this node's data",
     "disk_bytes": "Size of that disk",
     "clients": "Connected clients",

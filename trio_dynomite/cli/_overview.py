@@ -257,7 +257,8 @@ def _one(document: Document, name: str, width: int, style: Style) -> list[str]:
 
 
 def _facts(document: Document, node: Document) -> list[tuple[str, str]]:
-    limit = f" of {words.size(node['memory_limit_bytes'])}" if node["memory_limit_bytes"] else ""
+    has_limit = node["memory_limit_bytes"] and node["engine"] != "redis"  # that is for another process
+    limit = f" of {words.size(node['memory_limit_bytes'])}" if has_limit else ""
     hints = sum(hint["hints"] for hint in document["hints"] if hint["peer"] == node["name"])
     facts = [("where", f"{node['datacenter']}, rack {node['rack']}")]
     facts += [("address", address(node["host"], node["client_port"]))]

@@ -21,6 +21,9 @@ class Health:
     """Why it could not read a part of its data, in this run or an earlier one."""
     members_failure: str = ""
     """Why the file of the members could not be read or written; "" once it has been written."""
+    server_memory: int = 0
+    server_limit: int = 0
+    """The bytes that a storage server takes, and that it may take; 0 if unknown."""
     server_fullness: float = 0.0
     """The used part of a storage server's memory limit; 0 while evictions keep the server below it."""
     server_refusals: int = 0

@@ -52,6 +52,8 @@ class FullDisk:
     counters: Counters
     refused: int = 0
     """Number of writes refused."""
+    misconfigured: int = 0
+    """Number of replies MISCONF."""
     behind_bytes: int = 0
     """Approximate bytes of effects from peers that are not written yet."""
     on_unstored: Callable[[], None] = lambda: None
@@ -192,6 +194,7 @@ class FullDisk:
 
     def _misconfigured(self, why: str) -> bytes:
         self.counters.refused += 1
+        self.misconfigured += 1
         return error(f"MISCONF {self.roster.node.name} cannot write{why}; nothing was done")
 
     def _too_large(self, spec: CommandSpec, args: list[bytes], shortage: str) -> bytes | None:

@@ -40,7 +40,7 @@ def totals_of(server: Server) -> dict[str, int]:
         "hits": coordinator.keyspace.hits,
         "misses": coordinator.keyspace.misses,
         "evicted": coordinator.eviction.evicted,
-        "refused": coordinator.counters.out_of_memory + coordinator.disk.refused,
+        "refused": coordinator.counters.out_of_memory + coordinator.disk.misconfigured,
     }
 
 
@@ -63,7 +63,7 @@ def usage_of(server: Server) -> Usage:
 
 def _keys_memory(server: Server) -> int | None:
     """Only a limit makes the node weigh its keys. Without one, they are about what the process has grown."""
-    eviction = server.coordinator.eviction
-    if not server.coordinator.store.capabilities.is_in_memory:
-        return None
+    eviction, store = server.coordinator.eviction, server.coordinator.store
+    if not store.capabilities.is_in_memory:
+        return store.health.server_memory or None
     return eviction.used if eviction.limit else max(0, resident_bytes() - server.statistics.startup_bytes)

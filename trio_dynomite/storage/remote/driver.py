@@ -168,6 +168,9 @@ class Room(Protocol):
     """Why writes that need memory should be refused."""
     failure: str | None
     """Why all writes should be refused."""
+    used: int
+    limit: int
+    """Bytes of its memory; the limit is 0 if it has none."""
     is_freeing: bool
     """Whether deleted keys still take some of it."""
     on_lost: Callable[[], None]

@@ -368,6 +368,7 @@ class RemoteStore(Store):
         if self.room is not None:
             self.health.failure, self.health.shortage = self.room.failure, self.room.shortage
             self.health.server_fullness = self.room.fullness
+            self.health.server_memory, self.health.server_limit = self.room.used, self.room.limit
         else:
             self.health.failure = None
 
