@@ -197,6 +197,22 @@ def test_a_single_node_follows_the_schedule(make_cluster, tmp_path):
     assert "there is no backup in" in said(run(cluster, "backup", "--list", "--from", tmp_path / "mistyped"))
 
 
+def test_backups_from_before_the_cluster_has_its_id_are_made_and_pruned(make_cluster, tmp_path):
+    settings = {"destination": str(folder := tmp_path / "backups"), "every": "1s", "keep": 1}
+    cluster = make_cluster(
+        None, sections(backup=settings, cluster={"name": "local", "seeds": []}), start=False
+    )
+    for name in ("node1", "node2"):
+        cluster[name].start()
+    wait_until(lambda: [*folder.glob("*.json")], "a backup is made without node3")
+    early = {*folder.glob("*.json")}
+    cluster["node3"].start()
+    wait_until(lambda: "cluster.identified" in cluster["node1"].log_text(), "the cluster has its id")
+    early |= {*folder.glob("*.json")}
+
+    wait_until(lambda: early.isdisjoint(folder.glob("*.json")), "they are pruned")
+
+
 def test_the_schedule_keeps_the_newest_backups_and_reports_a_failure(make_cluster, tmp_path):
     folder = tmp_path / "backups"
     settings = {"destination": str(folder), "every": "1s", "keep": 2}

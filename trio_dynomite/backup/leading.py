@@ -59,11 +59,14 @@ def serving(coordinator: Coordinator) -> set[str]:
     return names | {roster.node.name} if roster.own.state is NodeState.NORMAL else names
 
 
-def cluster_id_of(coordinator: Coordinator) -> str:
-    """Return the id as INFO has it; "" while the cluster has none. A single node gives that of its data."""
-    identity = coordinator.cluster.identity
-    number = identity.cluster or (0 if coordinator.roster.peers else identity.data)
-    return f"{number:016x}" if number else ""
+def ids_of(coordinator: Coordinator) -> list[str]:
+    """Return the ids that the cluster's backups can have. A new one gets the first.
+
+    A single node has no cluster id, and a new cluster serves before it has one. Then the leader's data id
+    stands in, which is later that of a founder or a peer."""
+    identity, peers = coordinator.cluster.identity, coordinator.roster.peers.values()
+    numbers = [*sorted(identity.founders), identity.data, *[peer.data for peer in peers if peer.data]]
+    return [f"{number:016x}" for number in numbers]
 
 
 def _surveys(answers: Collection[SentPart]) -> list[Survey]:
@@ -127,7 +130,7 @@ class Lead:
         return Manifest(
             name=name,
             cluster=self.cluster,
-            cluster_id=cluster_id_of(self.coordinator),
+            cluster_id=ids_of(self.coordinator)[0],
             version=__version__,
             parts=[msgspec.json.decode(one.result, type=Part) for one in parts],
             commit_logs=[each for one in _surveys(logs) for each in one.commit_logs],

@@ -54,6 +54,7 @@ class Manifest(msgspec.Struct, frozen=True, kw_only=True):
     """The time at which it began."""
     cluster: str
     cluster_id: str
+    """One of `leading.ids_of`."""
     version: str
     parts: list[Part]
     commit_logs: list[bytes]

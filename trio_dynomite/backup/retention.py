@@ -1,7 +1,7 @@
 """Delete what a new backup has made needless."""
 
 import re
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 
 from trio_dynomite.backup.catalog import Catalog, catalog, listed
 from trio_dynomite.backup.destination import Destination, Listed
@@ -13,21 +13,25 @@ _STRAY_S = 86400.0
 _OURS = re.compile(rf"{PARTS}/[^/]+/[0-9a-f]{{64}}(\.tmp)?")
 
 
-def prune(destination: Destination, newest: Manifest, keep: int | None) -> None:
-    """Keep so many backups of the cluster, or all for None. Blocks, and raises BackupError."""
+def prune(destination: Destination, newest: Manifest, ids: Collection[str], keep: int | None) -> None:
+    """Keep so many backups with these ids, or all for None. Blocks, and raises BackupError."""
     if (own := listed(destination).get(newest.name)) is None:
         raise BackupError(f"{destination}/{newest.name}{SUFFIX} is gone")
-    for name in needless(catalog(destination), destination.listed(PARTS), newest, keep, own.written_s):
+    for name in needless(catalog(destination), destination.listed(PARTS), newest, ids, keep, own.written_s):
         destination.delete(name)
 
 
 def needless(
-    found: Catalog, objects: Mapping[str, Listed], newest: Manifest, keep: int | None, now_s: float
+    found: Catalog,
+    objects: Mapping[str, Listed],
+    newest: Manifest,
+    ids: Collection[str],
+    keep: int | None,
+    now_s: float,
 ) -> list[str]:
     """Return the objects to delete, manifests first."""
     backups = {name: one for name, one in found.items() if isinstance(one, Manifest)}
-    older = [name for name, one in backups.items() if one.cluster_id == newest.cluster_id]
-    older = [name for name in older if name != newest.name]
+    older = [name for name, one in backups.items() if one.cluster_id in ids and name != newest.name]
     gone = [] if keep is None else older[: max(len(older) + 1 - keep, 0)]
     if not newest.keys:  # as after a FLUSHALL, which the last one with keys can undo
         last_with_keys = max([name for name in older if backups[name].keys], default="")

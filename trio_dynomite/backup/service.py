@@ -15,7 +15,7 @@ from attrs import define, field
 from trio_dynomite.backup.addresses import absolute, opened
 from trio_dynomite.backup.catalog import catalog
 from trio_dynomite.backup.destination import Destination
-from trio_dynomite.backup.leading import Lead, cluster_id_of, serving
+from trio_dynomite.backup.leading import Lead, ids_of, serving
 from trio_dynomite.backup.manifest import Manifest
 from trio_dynomite.backup.retention import prune
 from trio_dynomite.backup.schedule import Schedule
@@ -115,7 +115,7 @@ class ClusterBackups:
             self.schedule = None
             return
         schedule = self.schedule = self.schedule or Schedule(self.settings.backup, time.time())
-        if time.time() < schedule.look_s or not (cluster_id := cluster_id_of(coordinator)):
+        if time.time() < schedule.look_s:
             return
         try:  # another leader may have made one
             found = await in_thread(lambda: catalog(opened(address)))
@@ -123,9 +123,8 @@ class ClusterBackups:
             self.log("cluster_backup.failed", reason=str(why))
             schedule.failed(str(why), time.time())
             return
-        own = [
-            name for name, one in found.items() if isinstance(one, Manifest) and one.cluster_id == cluster_id
-        ]
+        ids = ids_of(coordinator)
+        own = [name for name, one in found.items() if isinstance(one, Manifest) and one.cluster_id in ids]
         if schedule.is_due(_time_s(max(own)) if own else 0.0, time.time()) and not self._waiting:
             self._waiting.append(BackupRun(secrets.token_hex(8), address))
 
@@ -161,7 +160,7 @@ class ClusterBackups:
 
     async def _prune(self, destination: Destination, made: Manifest, keep: int | None) -> None:
         try:
-            await in_thread(prune, destination, made, keep)
+            await in_thread(prune, destination, made, ids_of(self.sender.coordinator), keep)
         except BackupError as why:  # a bucket may forbid that on purpose
             self.log("cluster_backup.not_pruned", reason=str(why))
 

@@ -63,22 +63,22 @@ def test_retention_keeps_shared_chunks_and_the_backups_of_other_clusters():
     lost, old, kept = backup(1, "x", cluster_id="b"), backup(2, "x", "old", "shared"), backup(3, "shared")
     backups = found(lost, old, kept, newest := backup(4, "new"))
 
-    assert needless(backups, {}, newest, 2, 0) == [f"{name(2)}.json", chunk("old")]
-    assert needless(backups, {}, newest, None, 0) == []
-    assert needless(backups | {name(5): "unreadable"}, {}, newest, 2, 0) == [f"{name(2)}.json"]
+    assert needless(backups, {}, newest, ["a"], 2, 0) == [f"{name(2)}.json", chunk("old")]
+    assert needless(backups, {}, newest, ["a"], None, 0) == []
+    assert needless(backups | {name(5): "unreadable"}, {}, newest, ["a"], 2, 0) == [f"{name(2)}.json"]
 
 
 def test_empty_backups_do_not_push_out_the_last_one_with_keys():
     backups = found(backup(1), backup(2), backup(3, keys=0), newest := backup(4, keys=0))
 
-    assert needless(backups, {}, newest, 1, 0) == [f"{name(1)}.json", f"{name(3)}.json"]
+    assert needless(backups, {}, newest, ["a"], 1, 0) == [f"{name(1)}.json", f"{name(3)}.json"]
 
 
 def test_only_own_chunks_of_no_backup_are_deleted_and_only_after_a_day():
     old, young = Listed(1, 0.0), Listed(1, DAY_S)
     objects = {chunk("used"): old, chunk("stray"): old, chunk("under way"): young, "parts/n/notes.txt": old}
 
-    assert needless(found(one := backup(1, "used")), objects, one, 7, DAY_S + 1) == [chunk("stray")]
+    assert needless(found(one := backup(1, "used")), objects, one, ["a"], 7, DAY_S + 1) == [chunk("stray")]
 
 
 def test_a_backup_is_due_once_in_each_interval_and_a_minute_after_a_failure():
