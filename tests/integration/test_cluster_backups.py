@@ -8,6 +8,7 @@ from random import Random
 
 import pytest
 
+from tests.clusters import SUSPICIOUS
 from tests.integration import forking
 from tests.integration.admin_port import get, has_problem, request
 from tests.integration.cluster import QUORUM, Writers, client, set_all
@@ -175,7 +176,7 @@ def test_an_interrupted_restore_is_not_backed_up_and_is_repeated(make_cluster, t
 
 
 def test_restore_passes_over_a_node_that_hangs(make_cluster, tmp_path):
-    node = (cluster := make_cluster(None, sections()))["node2"]
+    node = (cluster := make_cluster(None, sections(**SUSPICIOUS)))["node2"]
     node.command("SET", "kept", "1")
     backup(cluster, tmp_path)
     node.command("SET", MARKER, "of an abandoned restore")

@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 import redis
 
+from tests.clusters import SUSPICIOUS
 from tests.integration import forking
 from tests.integration.admin_port import get, has_problem
 from tests.integration.cluster import key_led_by
@@ -40,6 +41,21 @@ def test_metrics_have_the_memory_of_a_redis_and_count_each_refused_write_once(ma
 
     assert (figure("writes_refused_total"), figure("memory_limit_bytes")) == (5, 8 << 20)
     assert figure("keys_memory_bytes") > 4 << 20
+
+
+def test_backup_waits_for_a_busy_node_that_its_peers_take_for_down_but_not_for_a_dead_one(make_cluster):
+    cluster = make_cluster(None, {"storage": {"engine": "rocksdb"}, **SUSPICIOUS})
+    first, busy, dead = cluster
+    busy.freeze()
+    dead.kill()
+    wait_until(lambda: str(first.info("dynomite")).count("liveness=down") == 2, "both count as down")
+
+    with forking.running("backup", cluster.directory / "cluster.toml") as command:
+        wait_until(lambda: first.command("INFO", "persistence").count(b"rdb_saves:1"), "the first has one")
+        busy.thaw()
+        rows = [line.split("\t") for line in command.finish().stdout.splitlines()[1:]]
+
+    assert [(row[1], row[-1]) for row in rows] == [("true", ""), ("true", ""), ("false", "it is down")]
 
 
 def test_a_disk_that_is_nearly_full_is_a_warning(make_cluster):

@@ -308,7 +308,7 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             WARNING,
             "The memory of {name} is nearly full",
             "Its keys take {share} of limits.max_memory; beyond, writes get OOM.",
-            "Raise the limit, add nodes, or let old keys be evicted:",
+            "Raise the limit, or add nodes. To evict old keys, run this and CONFIG REWRITE on each node:",
             "CONFIG SET maxmemory-policy allkeys-lru",
         ),
         "server_nearly_full": Advice(

@@ -20,7 +20,7 @@ _NEXT_S = 0.5
 """The delay before the next node is asked, too; the first answer counts."""
 _TIMEOUT_S = 3.0
 """The timeout after the last node was asked."""
-_BUSY_S = 20.0
+BUSY_S = 20.0
 """That for a node which has accepted the connection."""
 _ANSWER_S = 60.0
 """The timeout of a request to one specific node, which may have to finish work first."""
@@ -86,7 +86,7 @@ def ask(asked: Targets, path: str) -> tuple[AdminPort, Any]:
                 continue
             if has_waited or last_resorts or conflicts or connected.issubset(failures):
                 break
-            has_waited, until = True, until + _BUSY_S - _TIMEOUT_S
+            has_waited, until = True, until + BUSY_S - _TIMEOUT_S
             continue
         if not why and path == "/api/cluster":
             _suggest_commands(answer, asked.options)
@@ -109,7 +109,7 @@ def ask(asked: Targets, path: str) -> tuple[AdminPort, Any]:
         asked = asked._replace(advice="Give the file of their CA with --ca or tls.ca.", command="")
     elif has_waited and not connected.issubset(failures):
         asked = asked._replace(advice=_BUSY, command="")
-    silent = f"no answer in {_BUSY_S if has_waited else _TIMEOUT_S:g} s"
+    silent = f"no answer in {BUSY_S if has_waited else _TIMEOUT_S:g} s"
     raise NoAnswerError(asked, [(place, failures.get(place, silent)) for place in asked.places])
 
 

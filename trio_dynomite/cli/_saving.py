@@ -1,14 +1,17 @@
 """A backup of one node: BGSAVE over its client port, and the wait for its end."""
 
+import socket
 import time
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from trio_dynomite.cli._document import Document
+from trio_dynomite.cli._http import BUSY_S
 
 if TYPE_CHECKING:
     from trio_dynomite.client.sync import Dynomite
 
 _POLL_S = 0.2
+_CONNECT_S = 1.0
 _START_S = 3.0
 """After this time, a failed status is attributed to the new backup."""
 
@@ -40,8 +43,14 @@ def save(node: Document, login: Login) -> Saved:
     from trio_dynomite.client.topology import single
 
     name, address = node["name"], (node["host"], node["client_port"])
+    if node["liveness"] == "down":
+        try:  # its peers also take a node for down that is only busy
+            socket.create_connection(address, _CONNECT_S).close()
+        except OSError:
+            return Saved(name, "it is down")
     settings: dict[str, Any] = {"topology": single(address), "client_name": "trio-dynomite-backup"}
     settings |= {"username": login.user, "password": login.password, **dict(login.tls)}
+    settings |= dict.fromkeys(("timeout", "connect_timeout", "silence"), BUSY_S)
     began_s = time.monotonic()
     try:
         with Dynomite(*address, decode_responses=True, **settings) as db:

@@ -116,13 +116,9 @@ def save_all(nodes: Sequence[Document], login: Login) -> list[Saved]:
     def one(node: Document) -> None:
         done[node["name"]] = save(node, login)
 
-    waiting = []
-    for node in nodes:
-        if node["liveness"] == "down":
-            done[node["name"]] = Saved(node["name"], "it is down")
-        else:
-            waiting.append(threading.Thread(target=one, args=(node,), daemon=True))
-            waiting[-1].start()
+    waiting = [threading.Thread(target=one, args=(node,), daemon=True) for node in nodes]
+    for thread in waiting:
+        thread.start()
     began_s = time.monotonic()
     with Progress("Interrupted: the backups continue; each node logs when it is done.") as progress:
         while any(thread.is_alive() for thread in waiting):

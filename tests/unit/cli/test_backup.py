@@ -24,6 +24,8 @@ def test_backup_prints_the_location_of_each_nodes_backup(
 
     def save(it: backup.Document, login: Login) -> Saved:
         logins.add(login)
+        if it["liveness"] == "down":
+            return Saved(it["name"], "it is down")
         return Saved(it["name"], "", 2.04, "rocksdb" if it["name"] == "n1" else "memory")
 
     monkeypatch.setattr(backup, "save", save)
