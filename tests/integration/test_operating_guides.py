@@ -83,7 +83,8 @@ def back_up_memory(reader: Reader, port: int) -> None:
         flush(reader, "memory", client)
         run_as_shown(reader, "trio-dynomite restore --cluster --from /mnt/backups", "memory")
         client.set("greeting", "mistake")
-        reader.run("--replace", folder="memory")
+        (manifest,) = (reader.path / "shared").glob("*.json")
+        reader.shell(re.sub(r"\d+T[\d.]+Z", manifest.stem, reader.take("--replace")), folder="memory")
         assert client.get("greeting") == b"hello"
         follow_the_runbooks(reader, "memory")
 

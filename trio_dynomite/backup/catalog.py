@@ -1,6 +1,6 @@
 """Find the backups at a destination, and read them. All functions block, and raise BackupError."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 
 from trio_dynomite.backup import manifest
@@ -8,6 +8,7 @@ from trio_dynomite.backup.destination import Destination, Listed
 from trio_dynomite.backup.manifest import SUFFIX, Chunk, Manifest, Part
 from trio_dynomite.errors import BackupError
 from trio_dynomite.storage.backup_names import time_in
+from trio_dynomite.wording import counted
 
 _FAULTS_SHOWN = 10
 Catalog = dict[str, Manifest | str]
@@ -33,6 +34,12 @@ def catalog(destination: Destination) -> Catalog:
     return found
 
 
+def before_loss(backups: Iterable[Manifest], newest: Manifest) -> Manifest | None:
+    """Return the backup with the most keys if the newest has lost more than half of them, as by FLUSHALL."""
+    largest = max(backups, key=lambda one: (one.keys, one.name), default=newest)
+    return largest if largest.keys > 2 * newest.keys else None
+
+
 def chosen(found: Catalog, name: str, destination: str) -> Manifest:
     """Return the backup with this name. Without one, it is the newest that has keys.
 
@@ -40,14 +47,22 @@ def chosen(found: Catalog, name: str, destination: str) -> Manifest:
     if not found:
         raise BackupError(f"there is no backup in {destination}")
     readable = [one for one in found.values() if isinstance(one, Manifest)]
-    choose = f"`backup --list` shows all. Name one, as in {destination}/{max(found)}"
+    choose = f"`backup --list` shows all. Name one, as in {destination}/"
     if not name and len(clusters := sorted({one.cluster for one in readable})) > 1:
-        raise BackupError(f"{destination} has backups of the clusters {', '.join(clusters)}. {choose}")
+        raise BackupError(
+            f"{destination} has backups of the clusters {', '.join(clusters)}. {choose}{max(found)}"
+        )
+    is_guess = not name
     name = name or max([one for one, its in found.items() if isinstance(its, str) or its.keys] or found)
     if name not in found:
-        raise BackupError(f"there is no backup {name} in {destination}. {choose}")
+        raise BackupError(f"there is no backup {name} in {destination}. {choose}{max(found)}")
     if isinstance(backup := found[name], str):
         raise BackupError(backup)
+    if is_guess and (larger := before_loss(readable, backup)):
+        raise BackupError(
+            f"the newest backup has {counted(backup.keys, 'key')}, but {larger.name} has {larger.keys:,}."
+            f" {choose}{larger.name}"
+        )
     return backup
 
 

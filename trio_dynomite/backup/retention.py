@@ -3,7 +3,7 @@
 import re
 from collections.abc import Collection, Mapping
 
-from trio_dynomite.backup.catalog import Catalog, catalog, listed
+from trio_dynomite.backup.catalog import Catalog, before_loss, catalog, listed
 from trio_dynomite.backup.destination import Destination, Listed
 from trio_dynomite.backup.manifest import PARTS, SUFFIX, Manifest
 from trio_dynomite.errors import BackupError
@@ -33,9 +33,8 @@ def needless(
     backups = {name: one for name, one in found.items() if isinstance(one, Manifest)}
     older = [name for name, one in backups.items() if one.cluster_id in ids and name != newest.name]
     gone = [] if keep is None else older[: max(len(older) + 1 - keep, 0)]
-    if not newest.keys:  # as after a FLUSHALL, which the last one with keys can undo
-        last_with_keys = max([name for name in older if backups[name].keys], default="")
-        gone = [name for name in gone if name != last_with_keys]
+    if spared := before_loss([backups[name] for name in older], newest):
+        gone = [name for name in gone if name != spared.name]
     manifests = [name + SUFFIX for name in gone]
     if len(backups) < len(found):  # a newer version may read that manifest, and need its chunks
         return manifests

@@ -68,10 +68,21 @@ def test_retention_keeps_shared_chunks_and_the_backups_of_other_clusters():
     assert needless(backups | {name(5): "unreadable"}, {}, newest, ["a"], 2, 0) == [f"{name(2)}.json"]
 
 
-def test_empty_backups_do_not_push_out_the_last_one_with_keys():
-    backups = found(backup(1), backup(2), backup(3, keys=0), newest := backup(4, keys=0))
+@pytest.mark.parametrize(("keys", "gone"), [(0, [1, 3]), (49, [1, 3]), (50, [1, 2, 3])])
+def test_the_largest_backup_stays_while_the_cluster_lacks_half_of_its_keys(keys, gone):
+    backups = found(
+        backup(1, keys=100), backup(2, keys=100), backup(3, keys=30), newest := backup(4, keys=keys)
+    )
 
-    assert needless(backups, {}, newest, ["a"], 1, 0) == [f"{name(1)}.json", f"{name(3)}.json"]
+    assert needless(backups, {}, newest, ["a"], 1, 0) == [f"{name(day)}.json" for day in gone]
+
+
+def test_a_backup_from_after_a_loss_of_keys_is_restored_only_by_name():
+    backups = found(backup(1, keys=2099), backup(2, keys=1))
+
+    assert catalog.chosen(backups, name(2), "d").keys == 1
+    with pytest.raises(BackupError, match=f"has 1 key, but {name(1)} has 2,099"):
+        catalog.chosen(backups, "", "d")
 
 
 def test_only_own_chunks_of_no_backup_are_deleted_and_only_after_a_day():

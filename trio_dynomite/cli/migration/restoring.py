@@ -121,7 +121,7 @@ class _Restore:
         begun = (await _ask(cluster, "GET", MARKER) or b"").decode(errors="replace")
         backup = catalog.chosen(found, name or (begun if begun in found else ""), str(source))
         self.path, copy.expected = f"{source}/{backup.name}", backup.keys
-        _say(words.clean(f"Restoring {self.path}: {counted(backup.keys, 'key')} of {backup.cluster}"))
+        _say(words.clean(f"Restoring {self.path}: about {counted(backup.keys, 'key')} of {backup.cluster}"))
         may_have_keys = self.options.replace or begun == backup.name
         await self._refuse_keys(cluster, may_have_keys=may_have_keys)
         await self._verify(source, backup)
