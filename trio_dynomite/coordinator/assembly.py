@@ -313,7 +313,6 @@ def _add_homes(coordinator: Coordinator) -> None:
     roster, cluster, gate = coordinator.roster, coordinator.cluster, coordinator.uncommitted
     routing = HomeRouting(roster, coordinator.router, partial(_make_router_abroad, coordinator))
     giving_way, locks = GivingWay(roster, cluster, routing, gate), coordinator.router.locks
-    assert locks is not None
     steps = HomeSteps(roster, cluster, routing, giving_way, gate)
     coordinator.homes = HomeMoves(
         roster, cluster.members, coordinator.moves.proposals, routing, steps, giving_way
@@ -323,8 +322,9 @@ def _add_homes(coordinator: Coordinator) -> None:
         coordinator.moves.follow()
         coordinator.homes.follow()
         coordinator.executor.why_elsewhere = routing.refusal if routing.is_divided else None
-        is_binding = routing.is_divided and routing.homing.number
-        locks.participant.is_elsewhere = routing.is_elsewhere if is_binding else None
+        if locks is not None:
+            is_binding = routing.is_divided and routing.homing.number
+            locks.participant.is_elsewhere = routing.is_elsewhere if is_binding else None
 
     cluster.members.table.on_map = on_map
     cluster.conflicts.is_taken = lambda key: routing.homing.is_taken(key)
