@@ -43,6 +43,7 @@ def test_every_get_route_answers_with_its_documented_status_and_type(own_cluster
     """Those that are asked with GET; `test_post_routes_have_the_effect_of_their_commands` has the others."""
     node = own_cluster["node2"]
     known = {"name": "dashboard.css", "key": "user:42", "factor": "1", "level": "6", "peer": "all"}
+    known["node"] = "node1"
     refused = {"backup": 409, "takesnapshot": 409, "plan": 409}  # it has no snapshots, and fixed members
     for one in [one for part in ENDPOINTS.values() for one in part if one.method == "GET"]:
         given = {field.name: field.choices[0] if field.choices else known[field.name] for field in one.fields}
