@@ -17,14 +17,15 @@ class Schedule:
     newest_s: float = 0.0
     """When the newest backup of the cluster began; 0: it has none."""
     failure: str = ""
-    """Of the last attempt."""
+    failed_s: float = 0.0
+    """Of the last attempt. Only a backup that began later makes up for it."""
     look_s: float = 0.0
     """When `is_due` must be asked."""
 
     def is_due(self, newest_s: float, now_s: float) -> bool:
         """Take what the destination has. Intervals count from 1970, so a restart delays no backup."""
         every_s = self.settings.every
-        if newest_s > self.newest_s:
+        if newest_s > self.failed_s:
             self.failure = ""
         self.newest_s, self.look_s = newest_s, now_s + _SELDOM_S
         if not every_s:
@@ -38,7 +39,8 @@ class Schedule:
 
     def failed(self, why: str, now_s: float) -> None:
         """Note that an attempt has failed."""
-        self.failure, self.look_s = why, now_s + min(self.settings.every or _AGAIN_S, _AGAIN_S)
+        self.failure, self.failed_s = why, now_s
+        self.look_s = now_s + min(self.settings.every or _AGAIN_S, _AGAIN_S)
 
     def why_old(self, now_s: float) -> str:
         """Return which limit the age of the newest backup exceeds; "" if none."""

@@ -129,3 +129,13 @@ def test_a_wrong_destination_is_refused_without_its_password(address):
         destination(address)
 
     assert "secret" not in str(refusal.value)
+
+
+def test_a_new_leader_keeps_its_failure_when_it_finds_an_earlier_backup():
+    schedule = Schedule(Backup(destination="d"), since_s=100)
+    schedule.failed("why", 101)
+
+    schedule.is_due(90, 161)
+    assert schedule.failure == "why"
+    schedule.is_due(150, 221)
+    assert not schedule.failure
