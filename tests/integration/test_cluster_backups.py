@@ -101,7 +101,7 @@ def test_restore_refuses_a_cluster_with_keys_and_undoes_a_flushall(make_cluster,
 
     done = restore(cluster, tmp_path, "--replace")
     assert (done.returncode, node.command("KEYS", "*")) == (0, [b"kept"])
-    assert f"Restoring {first}: 1 key" in said(done)
+    assert f"Restoring {first}: about 1 key" in said(done)
 
 
 @pytest.mark.parametrize(
