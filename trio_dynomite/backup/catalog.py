@@ -22,10 +22,10 @@ def listed(destination: Destination) -> dict[str, Listed]:
     return {name: one for name, one in named.items() if time_in(name) is not None}
 
 
-def catalog(destination: Destination) -> Catalog:
-    """Read all manifests."""
+def catalog(destination: Destination, names: Iterable[str] | None = None) -> Catalog:
+    """Read all manifests. `names` are those that `listed` has just returned."""
     found: Catalog = {}
-    for name in listed(destination):
+    for name in listed(destination) if names is None else names:
         if (data := destination.get(name + SUFFIX)) is not None:  # or it was deleted meanwhile
             try:
                 found[name] = manifest.decode(data, f"{destination}/{name}{SUFFIX}")

@@ -69,8 +69,15 @@ def ids_of(coordinator: Coordinator) -> list[str]:
     return [f"{number:016x}" for number in numbers]
 
 
+class _RestoringError(BackupError):
+    """A backup of half a restore would count as good, and push its source out. No other rack would help."""
+
+
 def _surveys(answers: Collection[SentPart]) -> list[Survey]:
-    return [msgspec.json.decode(one.result, type=Survey) for one in answers]
+    surveys = [msgspec.json.decode(one.result, type=Survey) for one in answers]
+    if any([one.is_restoring for one in surveys]):
+        raise _RestoringError(_RESTORING)
+    return surveys
 
 
 @define(eq=False, repr=False)
@@ -93,12 +100,12 @@ class Lead:
             names = await in_thread(catalog.listed, self.destination)
             try:
                 made = await self._of_rack(rack, name_after(names, time.time_ns() // 1_000_000))
+            except _RestoringError:
+                raise
             except BackupError as why:
                 failures.append(str(why))
                 self._failed.append(rack)
             else:
-                if made is None:
-                    raise BackupError(_RESTORING)
                 await in_thread(self._finish, made)
                 return made
         raise BackupError("; then ".join(dict.fromkeys(failures)))
@@ -118,22 +125,19 @@ class Lead:
         why = f"a backup needs a rack whose nodes all serve, but these do not: {missing}"
         raise BackupError("; then ".join([*failures, why]))
 
-    async def _of_rack(self, rack: Rack, name: str) -> Manifest | None:
-        """Return None during a restore. A backup of its half would count as good, and push its source out."""
+    async def _of_rack(self, rack: Rack, name: str) -> Manifest:
         call = SendPart(name, str(self.destination), self.coordinator.table.ring.digest, is_survey=True)
         logs = await self._ask_all(rack, call)
-        if any([one.is_restoring for one in _surveys(logs)]):
-            return None
+        commit_logs = [each for one in _surveys(logs) for each in one.commit_logs]
         parts = await self._ask_all(rack, msgspec.structs.replace(call, is_survey=False))
-        if any([one.is_restoring for one in _surveys(await self._ask_all(rack, call))]):
-            return None
+        _surveys(await self._ask_all(rack, call))  # a restore may have begun meanwhile
         return Manifest(
             name=name,
             cluster=self.cluster,
             cluster_id=ids_of(self.coordinator)[0],
             version=__version__,
             parts=[msgspec.json.decode(one.result, type=Part) for one in parts],
-            commit_logs=[each for one in _surveys(logs) for each in one.commit_logs],
+            commit_logs=commit_logs,
             unread=sorted({datacenter for one in (*logs, *parts) for datacenter in one.unread}),
         )
 

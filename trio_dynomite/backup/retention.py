@@ -15,9 +15,10 @@ _OURS = re.compile(rf"{PARTS}/[^/]+/[0-9a-f]{{64}}(\.tmp)?")
 
 def prune(destination: Destination, newest: Manifest, ids: Collection[str], keep: int | None) -> None:
     """Keep so many backups with these ids, or all for None. Blocks, and raises BackupError."""
-    if (own := listed(destination).get(newest.name)) is None:
+    if newest.name not in (manifests := listed(destination)):
         raise BackupError(f"{destination}/{newest.name}{SUFFIX} is gone")
-    for name in needless(catalog(destination), destination.listed(PARTS), newest, ids, keep, own.written_s):
+    found, now_s = catalog(destination, manifests), manifests[newest.name].written_s
+    for name in needless(found, destination.listed(PARTS), newest, ids, keep, now_s):
         destination.delete(name)
 
 
