@@ -43,7 +43,7 @@ class ConfigFile:
         """Return the file that the next start would read. Raises ConfigError."""
         if self.successor is not None:
             path, name = self.successor
-            if name in [node.name for node in self._load(Path(path)).nodes]:
+            if file_of_joined(path, self._load(Path(path)), name) is None:
                 self.path, self.successor = Path(path), None
         return self.path
 
@@ -116,6 +116,15 @@ class ConfigFile:
 
     def _refused(self, why: str) -> ConfigError:
         return ConfigError(str(self.path), (ConfigProblem("", why),))
+
+
+def file_of_joined(path: str, settings: Settings, name: str | None) -> str | None:
+    """Return the file that `join` has written for a node, as long as the cluster's file lacks that node."""
+    if name is None or name in [node.name for node in settings.nodes]:
+        return None
+    stems = [name] if settings.cluster.processes == 1 else [name, name.rpartition("-")[0]]
+    paths = [os.path.join(os.path.dirname(path), f"{stem}.toml") for stem in stems]
+    return next(filter(os.path.isfile, paths), None)
 
 
 @contextmanager

@@ -14,6 +14,7 @@ from trio_dynomite.cli.launch import exits
 from trio_dynomite.config import Settings, kinds, load
 from trio_dynomite.config.addresses import is_loopback
 from trio_dynomite.config.checks import durability_warning, homes_warning
+from trio_dynomite.config.file import ConfigFile, file_of_joined
 from trio_dynomite.config.nodes import NodeSettings, listening_address
 from trio_dynomite.config.security import MAKE_SECRET
 from trio_dynomite.errors import ConfigError
@@ -33,7 +34,7 @@ def run(options: argparse.Namespace) -> int:
         remarks: list[str] = []
         settings = load(options.file, os.environ, options.set, remarks.append, options.port)
         successor = None
-        if (joined := _file_of_joined(settings, options)) is not None:
+        if (joined := file_of_joined(options.file, settings, getattr(options, "node", None))) is not None:
             successor, options.file, remarks = (options.file, options.node), joined, []
             settings = load(joined, os.environ, options.set, remarks.append, options.port)
         if getattr(options, "parent_fd", None) is None:  # else the supervisor has printed them
@@ -56,16 +57,6 @@ def run(options: argparse.Namespace) -> int:
     except BrokenPipeError:  # the reader of the pipe has stopped reading: `trio-dynomite check | head`
         os.dup2(os.open(os.devnull, os.O_WRONLY), 1)
         return exits.CLEAN
-
-
-def _file_of_joined(settings: Settings, options: argparse.Namespace) -> str | None:
-    """Return the file that `join` has written for a node which the named file lacks."""
-    name = getattr(options, "node", None)
-    if name is None or name in [node.name for node in settings.nodes]:
-        return None
-    stems = [name] if settings.cluster.processes == 1 else [name, name.rpartition("-")[0]]
-    paths = [os.path.join(os.path.dirname(options.file), f"{stem}.toml") for stem in stems]
-    return next(filter(os.path.isfile, paths), None)
 
 
 def check(settings: Settings) -> int:
@@ -116,7 +107,6 @@ def run_one(settings: Settings, options: argparse.Namespace, successor: tuple[st
 
     from trio_dynomite import descriptors, logs, streams
     from trio_dynomite.cli.launch import foreground
-    from trio_dynomite.config.file import ConfigFile
     from trio_dynomite.node import lifecycle
     from trio_dynomite.node.reload import Reload
 
