@@ -14,6 +14,7 @@ from trio_dynomite.cli._nodes import targets, token
 from trio_dynomite.cli._program import suggested
 from trio_dynomite.cli._progress import Progress
 from trio_dynomite.cli._running import DONE, NO_ANSWER, RefusedError
+from trio_dynomite.wording import MOVE_WAITS
 
 PATH = "/api/plan"
 FIELDS = ("name", "datacenter", "rack", "weight", "slots", "target_slots", "is_leaving")
@@ -115,7 +116,7 @@ def progress_text(plan: Document, document: Document) -> str:
     jobs = [job for job in document["work"] if job["kind"] == "move"]
     left, size = sum([job["slots_left"] for job in jobs]), sum([job["bytes"] for job in jobs])
     sentences: list[str] = [one for problem in document["problems"] for one in problem["detail"].split(". ")]
-    if not left and (awaited := [one for one in sentences if one.startswith("The move waits for")]):
+    if not left and (awaited := [one for one in sentences if one.startswith(MOVE_WAITS)]):
         return awaited[0]
     if not plan["slots_to_move"]:
         return "The new owners serve; the former ones hand over the rest"

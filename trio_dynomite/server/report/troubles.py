@@ -19,6 +19,7 @@ from trio_dynomite.membership.seeds import joined
 from trio_dynomite.model import NodeState
 from trio_dynomite.storage.usage import NO_EVICTION
 from trio_dynomite.topology.steps import why_incomplete
+from trio_dynomite.wording import MOVE_WAITS
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.roster import Roster
@@ -259,7 +260,7 @@ def _of_moves(coordinator: Coordinator) -> Iterator[Trouble]:
         if cluster_map.incomplete:
             waiting = why_incomplete(min(cluster_map.incomplete))
             copying = f"{copying}; {waiting}" if slots else waiting
-        awaited = moves.awaited and f". The move waits for {moves.awaited}"
+        awaited = moves.awaited and f". {MOVE_WAITS} {moves.awaited}"
         yield Trouble(
             "slots_moving", reason=f"{copying}; nodes that leave: {leaving}{awaited}", figure=bool(awaited)
         )
