@@ -41,3 +41,4 @@ class SnapshotSlots:
         """Take it out again."""
         for name in [*self.store.records[slot]]:
             self.store.forget(slot, name)
+        self.store.records[slot].clear()  # an emptied dictionary keeps its size

@@ -237,6 +237,7 @@ def _items(
             if is_wanted(name) and (payload := payload_of(keyspace, name)) is not None:
                 yield Entry(*split(name), payload, keyspace.expires_ms(name))
             store.forget(slot, name)
+        store.records[slot].clear()  # an emptied dictionary keeps its size
 
 
 def _commit_logs(backups: list[_Backup]) -> list[bytes]:
