@@ -18,8 +18,8 @@ MakeStore = Callable[[Callable[[bytes], int]], Store]
 
 _TMPFS = "/dev/shm" if os.access("/dev/shm", os.W_OK) else None
 _OPEN_MAX = 8
-BOTH_FORMS = Tuning(packed_size=60)
-"""Collections of about three elements are too large for one value."""
+BOTH_FORMS = Tuning(packed_size=60, many=4)
+"""Collections of about three elements are too large for one value, and a change of four is deferred."""
 _open: deque[tuple[RocksStore, TemporaryDirectory[str]]] = deque()
 
 

@@ -63,6 +63,13 @@ def opened(path: str, tuning: Tuning = BOTH_FORMS) -> RocksStore:
     return open_store(path, redis_slot, "slots", tuning=tuning)
 
 
+def settle(store: RocksStore) -> None:
+    """Commit until no page is deferred."""
+    store.commit()
+    while store.disk.deferred.used:
+        store.commit()
+
+
 def known(store: RocksStore) -> Any:
     """All that must be the same after a restart."""
     slots = sorted({redis_slot(key) for key in KEYS})

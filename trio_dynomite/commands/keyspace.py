@@ -129,6 +129,9 @@ class Set(Protocol):
     def remove(self, members: Sequence[bytes]) -> int:
         """Remove members and return how many existed."""
 
+    def take_out(self, members: list[bytes]) -> None:
+        """Remove some members that exist, each named once."""
+
     def random(self, count: int, *, distinct: bool) -> list[bytes]:
         """As `Hash.random`."""
 
@@ -152,6 +155,9 @@ class SortedSet(Protocol):
 
     def remove(self, members: Sequence[bytes]) -> int:
         """Remove members and return how many existed."""
+
+    def take_out(self, members: list[bytes]) -> None:
+        """Remove some members that exist, each named once."""
 
     def increment(self, member: bytes, delta: float) -> float:
         """Add to the score (absent: 0) and return the new one. Raises CommandError if it is not a number.

@@ -14,11 +14,14 @@ from trio_dynomite.commands.sorted_sets.pops import zmpop_arguments
 from trio_dynomite.commands.sorted_sets.ranges import score_range, use_of
 from trio_dynomite.commands.streams import read_options
 from trio_dynomite.commands.streams.ids import end_argument, parse_id, start_argument
+from trio_dynomite.commands.streams.trims import trim_options
 from trio_dynomite.data.entry_id import ID_MAX
 from trio_dynomite.data.uses import (
     ALL,
+    AtOnce,
     Draws,
     Every,
+    Excess,
     Guess,
     Ids,
     Places,
@@ -147,6 +150,21 @@ def _script(args: list[bytes]) -> Uses:
     return _each(Guess(args[end : end + _GUESSES_MAX]), 3, end)(args)
 
 
+def _at_once(uses: UsesOf, *, removes: bool = False) -> UsesOf:
+    return lambda args: [(key, AtOnce(use, removes)) for key, use in uses(args)]
+
+
+def _trim(args: list[bytes]) -> Uses:
+    options = trim_options(args)
+    if options.minid is not None:
+        return [(args[1], AtOnce(Ids(0, options.minid, options.limit or ALL)))]
+    return [(args[1], _UNKNOWN if options.limit else Excess(options.maxlen or 0))]
+
+
+def _ranks(args: list[bytes]) -> Uses:
+    return [(args[1], _span(args[2], args[3]))]
+
+
 _BY_NAMES: dict[str, UsesOf] = {
     "hget hexists hstrlen hsetnx hincrby hincrbyfloat sismember zscore": _elements(2, 3),
     "zrank zrevrank": lambda args: [(args[1], args[2:3]), (args[1], _UNKNOWN)],
@@ -167,23 +185,16 @@ _BY_NAMES: dict[str, UsesOf] = {
     "lmpop": lambda args: _mpop(args, 1),
     "blmpop": lambda args: _mpop(args, 2),
     "lindex lset": lambda args: [(args[1], _span(args[2], args[2]))],
-    "lrange zremrangebyrank": lambda args: [(args[1], _span(args[2], args[3]))],
-}
-_WALKS_BY_NAMES: dict[str, UsesOf] = {
-    "hscan": _scan(b"NOVALUES"),
-    "sscan": _scan(b""),
-    "zscan": _scan(b"NOSCORES"),
-    "hgetall hkeys hvals smembers sunion": _each(_WHOLE),
-    "sunionstore": _each(_WHOLE, 2),
-    "zrange": _members(),
-    "zrevrange": _members(b"BYRANK", reverse=True),
-    "zrangebyscore zremrangebyscore": _members(b"BYSCORE", reverse=False),
-    "zrevrangebyscore": _members(b"BYSCORE", reverse=True),
-    "zrangestore": lambda args: [(args[2], use_of(args[1:]))],
-    "zmpop": lambda args: _zmpop(args, 1),
-    "bzmpop": lambda args: _zmpop(args, 2),
-    "xread xreadgroup": _read,
-    "sort sort_ro dump copy": lambda args: _union(args[1:2]),
+    "lrange": _ranks,
+    "zremrangebyrank": _at_once(_ranks, removes=True),
+    "zremrangebyscore": _at_once(_members(b"BYSCORE", reverse=False), removes=True),
+    "zrangestore": _at_once(lambda args: [(args[2], use_of(args[1:]))]),
+    "zpopmin": _at_once(_ends(is_lowest=True), removes=True),
+    "zpopmax": _at_once(_ends(is_lowest=False), removes=True),
+    "zmpop": _at_once(lambda args: _zmpop(args, 1), removes=True),
+    "sort sort_ro copy move rename renamenx": lambda args: _union(args[1:2]),
+    "sunion": lambda args: _union(args[1:]),
+    "sunionstore": lambda args: _union(args[2:]),
     "sinter": lambda args: _intersection(args[1:]),
     "sinterstore": lambda args: _intersection(args[2:]),
     "sdiff": lambda args: _difference(args[1:]),
@@ -195,19 +206,33 @@ _WALKS_BY_NAMES: dict[str, UsesOf] = {
     "zinterstore": _counted(_intersection, 2),
     "zdiff": _counted(_difference, 1),
     "zdiffstore": _counted(_difference, 2),
+    "hrandfield spop srandmember zrandmember": _at_once(_draws),
+    "lpos": _at_once(_lpos),
+    "lrem": _at_once(_lrem),
+    "linsert": _at_once(
+        lambda args: [(args[1], Search(args[3], 1, is_backwards=False, within=ALL, shifts=True))]
+    ),
+    "xtrim": _trim,
+}
+_WALKS_BY_NAMES: dict[str, UsesOf] = {
+    "hscan": _scan(b"NOVALUES"),
+    "sscan": _scan(b""),
+    "zscan": _scan(b"NOSCORES"),
+    "hgetall hkeys hvals smembers": _each(_WHOLE),
+    "dump": lambda args: [(args[1], part) for part in (_WHOLE, Span(0, -1), Ids(0, ID_MAX, ALL))],
+    "zrange": _members(),
+    "zrevrange": _members(b"BYRANK", reverse=True),
+    "zrangebyscore": _members(b"BYSCORE", reverse=False),
+    "zrevrangebyscore": _members(b"BYSCORE", reverse=True),
+    "bzmpop": lambda args: _zmpop(args, 2),
+    "xread xreadgroup": _read,
     "zcount": lambda args: [(args[1], score_range(args[2], args[3]).use(0))],
-    "zpopmin": _ends(is_lowest=True),
-    "zpopmax": _ends(is_lowest=False),
     "bzpopmin": _each(Span(0, 0), 1, -1),
     "bzpopmax": _each(Span(-1, -1), 1, -1),
     "xrange": _entries(reverse=False),
     "xrevrange": _entries(reverse=True),
     "eval evalsha eval_ro evalsha_ro fcall fcall_ro": _script,
-    "hrandfield spop srandmember zrandmember": _draws,
-    "lpos": _lpos,
-    "lrem": _lrem,
-    "linsert": lambda args: [(args[1], Search(args[3], 1, is_backwards=False, within=ALL, shifts=True))],
-    "xautoclaim xtrim": _each(_UNKNOWN, 1, 2),
+    "xautoclaim": _each(_UNKNOWN, 1, 2),
     "zrangebylex zrevrangebylex zremrangebylex zlexcount geosearch": _each(_UNKNOWN, 1, 2),
 }
 USES: Mapping[str, UsesOf] = {
@@ -215,4 +240,4 @@ USES: Mapping[str, UsesOf] = {
 }
 """By the names of the commands."""
 WALKS = frozenset(" ".join(_WALKS_BY_NAMES).split())
-"""The commands that read ranges, or anything."""
+"""The commands that read short ranges or pages, or anything. Only a slow disk needs their uses."""

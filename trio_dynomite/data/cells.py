@@ -18,7 +18,8 @@ from attrs import define, field
 
 from trio_dynomite.data.buckets import PLACE_BITS, PLACE_MASK, Buckets
 from trio_dynomite.data.compact_cells import AT, CompactCell, compact, compact_value, full_cell, parts
-from trio_dynomite.data.containers import MEMORY, CellMap, Containers, Order
+from trio_dynomite.data.containers import MEMORY, CellMap, Containers, Order, is_on_disk
+from trio_dynomite.data.digests import SUM_MASK
 from trio_dynomite.data.names import shared
 from trio_dynomite.data.record import (
     COUNTS,
@@ -33,7 +34,6 @@ from trio_dynomite.data.record import (
     merge_cells,
     shell,
     text,
-    tombstone,
 )
 from trio_dynomite.data.stamp import is_horizon, pack, unpack
 
@@ -271,7 +271,7 @@ class PythonCells(Cells):
     live: int = 0
     due_ms: int = 0
     sum: int = 0
-    """Engines store all of its bits."""
+    """Engines may store more than its 192 bits."""
     dead: int = 0
     cells: CellMap = field(init=False)
     _scores: Order | None = None
@@ -336,7 +336,7 @@ class PythonCells(Cells):
     @property
     def can_pin(self) -> bool:
         """As in `Cells`."""
-        return hasattr(self.cells, "pinned")
+        return is_on_disk(self)
 
     def pinned_fields(self, now_ms: int, limit: int, *, with_times: bool = False) -> Iterator[list[Any]]:
         """As in `Cells`."""
@@ -353,18 +353,9 @@ class PythonCells(Cells):
     def bury(self, elements: list[bytes], stamp: int) -> list[bytes]:
         """Give tombstones to many elements on disk at once. Return those that need a full merge instead."""
         cells: Any = self.cells
-        older = {
-            element: cell
-            for element, cell in zip(elements, cells.get_all(elements), strict=True)
-            if cell is not None and cell[VALUE] is not None and cell[STAMP] < stamp and not cell[EXPIRY]
-        }
-        cells.bury([*older], tombstone(stamp))
-        self.sum += sum([_hash(element) * (stamp - digest(cell)) for element, cell in older.items()])
-        self.live, self.dead = self.live - len(older), self.dead + len(older)
-        if self.kind == SORTED_SET:
-            scores: Any = self._scores
-            scores.remove_all([(score_of(cell), member) for member, cell in older.items()])
-        return [element for element in elements if element not in older]
+        count, change, left = cells.bury(elements, stamp, self._scores)
+        self.sum, self.live, self.dead = self.sum + change, self.live - count, self.dead + count
+        return list(left)
 
     def load(self, cells: dict[bytes, CompactCell]) -> None:
         """Fill an empty body with these cells."""
@@ -406,7 +397,7 @@ class PythonCells(Cells):
         """As in `Cells`."""
         before, self.sum = self.sum, self._counted()
         self.parts = None  # the next write makes them again
-        return before == self.sum
+        return not (before - self.sum) & SUM_MASK
 
     def _counted(self) -> int:
         return sum([_hash(element) * _digest(cell) for element, cell in self._kept()])
@@ -529,7 +520,7 @@ def _flat(cells: Iterable[tuple[bytes, CompactCell]]) -> list[Any]:
 
 def are_many_on_disk(body: Cells, elements: list[bytes]) -> TypeGuard[PythonCells]:
     """Whether these elements should be read and removed together."""
-    return len(elements) > _SMALL and isinstance(body, PythonCells) and body.containers.is_ordered
+    return len(elements) > _SMALL and is_on_disk(body)
 
 
 def cells_of(body: Cells, elements: list[bytes]) -> list[Record | None]:

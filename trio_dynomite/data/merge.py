@@ -56,8 +56,7 @@ def merge(mine: Record, theirs: Record) -> Record:
     if _kind(mine) and _kind(theirs) and _kind(mine) != _kind(theirs):
         reset = max(reset, _claim(older))
     elif isinstance(mine[COUNTS], Cells) and isinstance(theirs[COUNTS], Cells):
-        newer, other = (theirs, mine) if _dwarfs(theirs, mine) else (mine, theirs)
-        newer[COUNTS].merge(other[COUNTS], reset)
+        newer = _with_both(mine, theirs, reset)
     elif isinstance(older[COUNTS], Cells) and not _kind(newer) and not _has_outlived(newer, older):
         newer = older  # the other is a shell of the same, or was deleted
     value, extra = _survivor(newer, reset)
@@ -72,6 +71,15 @@ def _whole(mine: Record, theirs: Record) -> Record:
         return merge_cells(mine, theirs)
     newer = mine if (mine[STAMP], has_body(mine)) >= (theirs[STAMP], has_body(theirs)) else theirs
     return _dated(mine, theirs, newer[STAMP], newer[VALUE], newer[COUNTS])
+
+
+def _with_both(mine: Record, theirs: Record, reset: int) -> Record:
+    """Merge the cells of one record into the other, and return that."""
+    if len(mine[COUNTS].cells) > _MANY and newest(mine) < reset <= made(theirs) and not is_horizon(reset):
+        return theirs  # a copy has replaced all, which need not be visited
+    kept, other = (theirs, mine) if _dwarfs(theirs, mine) else (mine, theirs)
+    kept[COUNTS].merge(other[COUNTS], reset)
+    return kept
 
 
 def _dwarfs(theirs: Record, mine: Record) -> bool:

@@ -5,7 +5,7 @@ with a name. Every replica applies the same operations in the same order and dec
 stay equal. Ids in operations have 16 bytes (`entry_id.py`).
 """
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from types import MappingProxyType
 from typing import Any, ClassVar
 
@@ -23,8 +23,8 @@ class StreamBody:
     """The content of a stream. An empty stream still exists.
 
     `entries` maps an id to its fields and values, a flat tuple. It is a `SortedDict`, or an object with these
-    of its methods: `len`, `in`, `get(id)`, `[id] = fields`, `del [id]`, `peekitem(0)`, `peekitem(-1)` and
-    `irange(minimum, maximum, inclusive, reverse)`.
+    of its methods: `len`, `in`, `get(id)`, `[id] = fields`, `del [id]`, `items()`, `peekitem(0)`,
+    `peekitem(-1)` and `irange(minimum, maximum, inclusive, reverse)`.
     """
 
     kind: ClassVar[str] = "stream"
@@ -170,8 +170,16 @@ class StreamBody:
 
     def pack(self) -> list[Any]:
         """Encode the body as nested lists of bytes, integers and None; equal bodies give equal lists."""
-        entries = [[encode(number), list(self.entries.get(number))] for number in self.entries.irange()]
-        return self.pack_with(entries, [[name, group.pack()] for name, group in sorted(self.groups.items())])
+        entries = [[encode(number), [*fields]] for number, fields in self.items()]
+        return self.pack_with(entries, self._packed_groups())
+
+    def items(self) -> Iterable[tuple[int, tuple[bytes, ...]]]:
+        """Return the ids with their fields and values, in order."""
+        items: Iterable[tuple[int, tuple[bytes, ...]]] = self.entries.items()
+        return items
+
+    def _packed_groups(self) -> list[Any]:
+        return [[name, group.pack()] for name, group in sorted(self.groups.items())]
 
     def pack_with(self, entries: Any, groups: Any) -> list[Any]:
         """The same, with entries and groups that are encoded already."""
@@ -190,7 +198,14 @@ class StreamBody:
 
     def on(self, containers: Containers) -> "StreamBody":
         """Another body like this one, in other containers."""
-        return StreamBody.unpack(self.pack(), containers)
+        body = self.without_entries(containers)
+        for entry_id, fields in self.items():
+            body.entries[entry_id] = fields
+        return body
+
+    def without_entries(self, containers: Containers) -> "StreamBody":
+        """The same with only the counters and groups."""
+        return StreamBody.unpack(self.pack_with([], self._packed_groups()), containers)
 
 
 _OF_ENTRIES = frozenset({b"add", b"trim", b"delete", b"setid"})

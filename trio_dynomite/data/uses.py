@@ -6,8 +6,9 @@ A use is only a forecast. It may name too much or too little, and that changes n
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple, TypeAlias
 
-from trio_dynomite.data.effect import FIELDS, PATCH, Flat
+from trio_dynomite.data.effect import FIELDS, PATCH, PUT, Flat
 from trio_dynomite.data.elements import ACTS, elements_of
+from trio_dynomite.data.entry_id import decode
 
 
 class Span(NamedTuple):
@@ -94,22 +95,61 @@ class Guess(NamedTuple):
     words: list[bytes]
 
 
+class Excess(NamedTuple):
+    """The first entries of a stream, so that `length` are left."""
+
+    length: int
+
+
+class AtOnce(NamedTuple):
+    """A use whose elements the command needs in one turn, however many they are.
+
+    `Every`, `Excess` and lists are always such uses. Long replies are not: they are read in pages."""
+
+    use: "Use"
+    removes: bool = False
+    """Whether members of a sorted set are removed, which also reads their cells."""
+
+
 ALL = 1 << 60
 """The number for a use without a limit."""
 Use: TypeAlias = (
-    list[bytes] | Span | Pop | Places | Scores | Ids | Undelivered | Draws | Search | Shift | Every | Guess
+    list[bytes]
+    | Span
+    | Pop
+    | Places
+    | Scores
+    | Ids
+    | Undelivered
+    | Draws
+    | Search
+    | Shift
+    | Every
+    | Guess
+    | Excess
+    | AtOnce
 )
 """A list has fields or members."""
 Uses: TypeAlias = Iterable[tuple[bytes, Use]]
 """Each with its key."""
 
 
+def plain(use: Use) -> Use:
+    """Return a use without `AtOnce`."""
+    return use.use if type(use) is AtOnce else use
+
+
 def uses_of_effects(effects: Flat) -> Iterator[tuple[bytes, Use]]:
     """Iterate over what merging these effects reads."""
+    replaced = None
     for kind, _, key, _, payload, _ in zip(*[iter(effects)] * FIELDS, strict=True):
-        if kind in ACTS:
+        if kind == PUT:
+            replaced = key
+        elif kind in ACTS and key != replaced:
             yield key, elements_of(kind, payload)
         elif kind == PATCH and payload[1] == b"pop":
             yield key, Pop(payload[3], bool(payload[2]))
         elif kind == PATCH and payload[1] in (b"insert", b"remove"):
-            yield key, Shift([payload[2]] if payload[1] == b"insert" else payload[2])
+            yield key, AtOnce(Shift([payload[2]] if payload[1] == b"insert" else payload[2]))
+        elif kind == PATCH and payload[1] == b"trim":
+            yield key, AtOnce(Ids(0, decode(payload[2]), ALL))

@@ -21,7 +21,7 @@ from trio_dynomite.native.body cimport (
 from trio_dynomite.native.buffers cimport write_number
 from trio_dynomite.native.cell cimport (
     BYTES, NOTHING, Cell, Tally, as_tuple, decode, digest_of, from_python, is_before, is_dated, is_same,
-    new_cell, packed_stamp, plain_value, score_at, set_value, tally_of, value_of,
+    new_cell, packed_stamp, plain_value, read_stamp, score_at, set_value, tally_of, value_of,
 )
 from trio_dynomite.native.keys cimport weight_of
 from trio_dynomite.native.keyspace cimport parse_number
@@ -37,6 +37,7 @@ cdef extern from *:
 
 cdef enum:
     PORTION_MAX = 512
+    STAMP_SIZE = 12
     AHEAD = 8  # cells that are fetched into the processor's cache before they are copied
 
 cdef enum:  # what is read of each cell
@@ -362,6 +363,23 @@ cdef class NativeCells(Body, Cells):
                 raise TypeError("a field of a hash has a value that is no string")
             replace(self, locate(self, cell.element), &cell)
             at += step
+
+    def load_plain(self, list flat not None) -> list:
+        """Add new cells as `pack` lists them. Return the values of those that are not new or not plain."""
+        cdef Py_ssize_t at
+        cdef list others = flat[len(flat) - len(flat) % 4:]
+        cdef Text stamp
+        cdef Cell cell
+        cdef Spot spot
+        for at in range(0, len(flat) - 3, 4):
+            stamp, spot = text_of(flat[at + 1]), locate(self, text_of(flat[at]))
+            if stamp.size != STAMP_SIZE or spot.data != NULL or flat[at + 3] is not None:
+                others[:0] = flat[at:at + 4]
+                continue
+            cell = new_cell(text_of(flat[at]), read_stamp(stamp.data))
+            set_value(&cell, flat[at + 2])
+            replace(self, spot, &cell)
+        return others
 
     def stamp_draft(self, stamp) -> None:
         """Give all cells of `draft` a timestamp. None is visited: they store their distance from the base."""

@@ -184,6 +184,19 @@ cdef class Entries(ById):
     def values(self):
         return map(self.get, self.irange())
 
+    def items(self) -> list:
+        cdef list items = []
+        cdef const uint8_t* at
+        cdef Text entry
+        cdef uint32_t index, _
+        for index in range(self.used):
+            at = self.chunks[index].data
+            for _ in range(self.chunks[index].count):
+                entry = text_at(at)
+                items.append((id_as_int(id_of(entry)), _fields_of(entry)))
+                at = entry.data + entry.size
+        return items
+
 
 @cython.final
 @cython.no_gc

@@ -388,6 +388,10 @@ cdef class CellsView(View):
             return self.written_by_python("remove", (elements,))
         return len(payload) - 1
 
+    def take_out(self, list members not None) -> None:
+        if not self.put_cells(GONE, [_KINDS[self.type], *members]):
+            self.written_by_python("take_out", (members,))
+
     def items(self):
         return self.python().items()
 

@@ -142,7 +142,7 @@ def _engine_maker(settings: Settings, path: Path) -> Callable[[Partitioner], Sto
     from trio_dynomite.storage.rocksdb.opening import Tuning
     from trio_dynomite.storage.rocksdb.store import open_store
 
-    chosen = {each.name: getattr(settings.rocksdb, each.name) for each in attrs.fields(Tuning)}
+    chosen = {name: getattr(settings.rocksdb, name) for name in attrs.fields_dict(Tuning) if name != "many"}
 
     def on_disk(partitioner: Partitioner) -> Store:
         _make(path)

@@ -10,14 +10,13 @@ from typing import Any
 
 import msgspec
 
-from trio_dynomite.data.compact_cells import CompactCell, compact
+from trio_dynomite.data.compact_cells import CompactCell
 from trio_dynomite.data.record import Record
 from trio_dynomite.data.stamp import STAMP_BYTES
 
 _encode = msgspec.msgpack.Encoder().encode
 _decode = msgspec.msgpack.Decoder().decode
 _BYTES, _SCORE, _NOTHING, _OTHER = b"b", b"f", b"-", b"x"
-_COMPACT = {_BYTES[0]: b"\0", _SCORE[0]: b"\1"}
 _AT = 1 + STAMP_BYTES
 """Where a plain value begins."""
 _double, _unsigned = Struct(">d"), Struct(">Q")
@@ -55,12 +54,6 @@ def decode_record(data: bytes) -> Record:
 def encode_cell(cell: CompactCell) -> bytes:
     """As `encode_record`. A compact cell differs from its encoding only in the first byte."""
     return (_SCORE if cell[0] else _BYTES) + cell[1:] if isinstance(cell, bytes) else encode_record(cell)
-
-
-def decode_cell(data: bytes) -> CompactCell:
-    """As `decode_record`, in the compact form."""
-    first = _COMPACT.get(data[0])
-    return compact(decode_record(data)) if first is None else first + data[1:]
 
 
 def _packed(extra: Any) -> Any:

@@ -1,11 +1,8 @@
 """Copy a collection into a new record with one timestamp."""
 
-from typing import Any
-
-from trio_dynomite.data.cells import HASH, SET, Cells, PythonCells, score_of
+from trio_dynomite.data.cells import HASH, SET, SORTED_SET, Cells, PythonCells
 from trio_dynomite.data.compact_cells import compact
-from trio_dynomite.data.containers import Containers
-from trio_dynomite.data.merge import pack_body, unpack_body
+from trio_dynomite.data.containers import Containers, is_on_disk
 from trio_dynomite.data.record import COUNTS, EXPIRES, Record, text, with_body, written
 from trio_dynomite.storage.native_bodies import NativeBodies
 
@@ -14,7 +11,7 @@ def copied(record: Record, stamp: int, containers: Containers) -> Record:
     """Return a copy of the live `record` that replaces everything older than `stamp`."""
     body, expires_ms = record[COUNTS], record[EXPIRES]
     if not isinstance(body, Cells):
-        new = unpack_body(pack_body(body))
+        new = body if is_on_disk(body) else body.on(containers)  # a store on disk copies another key's body
     elif isinstance(containers, NativeBodies) and not body.due_ms:
         new = _drafted(body, stamp, containers)
     else:
@@ -38,12 +35,9 @@ def _drafted(body: Cells, stamp: int, containers: NativeBodies) -> Cells:
 
 def _copied_cells(body: Cells, stamp: int) -> Cells:
     new = PythonCells(body.kind)
-    new.load({name: compact(written(stamp, _value(body, old), old[EXPIRES])) for name, old in body.listed()})
+    if body.kind == SORTED_SET:
+        new.load({member: compact(written(stamp, score, 0)) for score, member in body.scores()})
+    else:
+        new.load({name: compact(written(stamp, text(old), old[EXPIRES])) for name, old in body.items()})
     new.made = stamp
     return new
-
-
-def _value(body: Cells, old: Record) -> Any:
-    if old[COUNTS] is None:
-        return old[1]
-    return text(old) if body.kind == HASH else score_of(old)

@@ -5,7 +5,10 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
+from trio_dynomite.data.built import Built
 from trio_dynomite.data.effect import Flat
+from trio_dynomite.data.elements import ACTS, CELLS
+from trio_dynomite.data.record import STAMP, tombstone, with_body
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.native_bodies import NativeBodies
 from trio_dynomite.storage.store import Store
@@ -91,5 +94,18 @@ class BodiesInCore(InCore):
         self.merger = Merger(self._table, self, self._bodies, super()._apply)
         self.strings.merger, self._merge_other = self.merger, super()._apply
 
+    @property
+    def containers(self) -> NativeBodies:
+        """As in `Store`."""
+        return self._bodies
+
     def _apply(self, slot: int, kind: int, key: bytes, stamp: int, payload: Any, expires_ms: int) -> bool:
+        if type(payload) is Built and kind in ACTS:
+            body, old = payload.take(), self.get(slot, key)
+            is_free = old == tombstone(old[STAMP]) and stamp > max(old[STAMP], self.absent_at[slot])
+            if body is not None and kind == CELLS and is_free and not expires_ms:
+                body.stamp_draft(stamp)
+                self.set(slot, key, with_body(old[STAMP], body))
+                return True
+            payload = payload.values()
         return self.merger.apply(slot, kind, key, stamp, payload, expires_ms)

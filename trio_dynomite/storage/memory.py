@@ -11,11 +11,9 @@ from typing import TYPE_CHECKING, Any, ClassVar
 from attrs import define, field
 
 from trio_dynomite.commands.keyspace import Chance
-from trio_dynomite.data.built import Built
 from trio_dynomite.data.databases import HIDDEN
 from trio_dynomite.data.effect import Flat
-from trio_dynomite.data.elements import ACTS, CELLS
-from trio_dynomite.data.record import STAMP, Record, tombstone, with_body
+from trio_dynomite.data.record import Record
 from trio_dynomite.data.stamp import HybridClock
 from trio_dynomite.model import ENGINES, Capabilities
 from trio_dynomite.native import why_missing
@@ -23,7 +21,6 @@ from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.expiry_index import ExpiryIndex
 from trio_dynomite.storage.in_core import BodiesInCore
 from trio_dynomite.storage.listing import Tally
-from trio_dynomite.storage.native_bodies import NativeBodies
 from trio_dynomite.storage.store import Store
 from trio_dynomite.storage.usage import Usage
 
@@ -76,25 +73,9 @@ class NativeStore(BodiesInCore, MemoryStore):
         self.expiry_index = self._calendar = Calendar(self.strings, self.slot_of)
         self._free_flushed = free_flushed
 
-    @property
-    def containers(self) -> NativeBodies:
-        """As in `Store`."""
-        return self._bodies
-
     def set(self, slot: int, key: bytes, new: Record, before: int | None = None) -> None:
         """As in `Store`. A new body is copied into the core's containers."""
         super().set(slot, key, self._bodies.adopted(new), before)
-
-    def _apply(self, slot: int, kind: int, key: bytes, stamp: int, payload: Any, expires_ms: int) -> bool:
-        if type(payload) is Built and kind in ACTS:
-            body, old = payload.take(), self.get(slot, key)
-            is_free = old == tombstone(old[STAMP]) and stamp > max(old[STAMP], self.absent_at[slot])
-            if body is not None and kind == CELLS and is_free and not expires_ms:
-                body.stamp_draft(stamp)
-                self.set(slot, key, with_body(old[STAMP], body))
-                return True
-            payload = payload.values()
-        return self.merger.apply(slot, kind, key, stamp, payload, expires_ms)
 
     def commit(self) -> None:
         """Free a part of the large bodies and huge slots that were deleted."""

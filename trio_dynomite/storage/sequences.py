@@ -11,6 +11,7 @@ from itertools import islice
 from typing import Any
 
 from trio_dynomite.commands.keyspace import PAGE, Pages, in_pages
+from trio_dynomite.data.containers import is_on_disk
 from trio_dynomite.data.effect import PATCH, WHOLE
 from trio_dynomite.data.merge import pack_body
 from trio_dynomite.data.record import COUNTS, EXPIRES, STAMP, VALUE, with_body
@@ -82,8 +83,8 @@ class ListView:
 
     def pages(self, start: int, stop: int) -> Pages:
         """Return the same in pages."""
-        if hasattr(items := self._body.items, "pinned"):
-            return stop - start, items.pinned(start, stop, PAGE)
+        if is_on_disk(self._body):
+            return stop - start, self._body.items.pinned(start, stop, PAGE)
         return in_pages(self.slice(start, stop))
 
     def find(self, element: bytes, most: int, *, backwards: bool = False, within: int = 0) -> list[int]:
@@ -158,7 +159,7 @@ class StreamView:
         """Return the first entries with the ids start..end."""
         assert self.body is not None
         entries = self.body.entries
-        if hasattr(entries, "pinned"):
+        if is_on_disk(self.body):
             pages: Pages = entries.pinned(Ids(start, end, most or ALL, reverse), PAGE)
             return pages
         ids = islice(entries.irange(start, end, (True, True), reverse), most)

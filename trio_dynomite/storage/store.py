@@ -291,6 +291,11 @@ class Store(Listing):
         """Whether `when_here` may have anything to prepare for a walk through elements."""
         return False
 
+    @property
+    def is_slow(self) -> bool:
+        """Whether `when_here` or `when_writable` may take longer than a peer waits for a heartbeat."""
+        return self.is_congested
+
     def refusal(self, keys: Iterable[bytes]) -> str | None:
         """Return why such keys cannot exist, or None."""
         return None

@@ -16,6 +16,7 @@ from trio_dynomite.commands.keyspace import PAGE, Pages, Pair, Scored, in_pages
 from trio_dynomite.commands.numeric import INT64_MAX, INT64_MIN, parse_int64
 from trio_dynomite.data import elements
 from trio_dynomite.data.cells import HASH, SET, SORTED_SET, Cells, PythonCells, cells_of, drawn_from, score_of
+from trio_dynomite.data.containers import is_on_disk
 from trio_dynomite.data.effect import record_effect
 from trio_dynomite.data.elements import CELLS, DATES, GONE, TALLY
 from trio_dynomite.data.record import (
@@ -97,8 +98,12 @@ class CellsView:
         cells = zip(named, cells_of(self._body, named), strict=True)
         found = [element for element, cell in cells if cell is not None and cell[VALUE] is not None]
         if found:
-            self._write(GONE, [self.kind, *found])
+            self.take_out(found)
         return len(found)
+
+    def take_out(self, elements: list[bytes]) -> None:
+        """Remove some elements that exist, each named once."""
+        self._write(GONE, [self.kind, *elements])
 
     def _tally(self, element: bytes, delta: int, record: Record) -> bool:
         """Add to the count of the cell `record`; False if the caller must write the sum instead."""
@@ -367,9 +372,9 @@ class SetView(CellsView):
 
     def pages(self) -> Pages:
         """Every member."""
-        if not hasattr(cells := self._body.cells, "pinned"):
-            return in_pages([*self._body.elements()])
-        pages = cells.pinned(PAGE)
+        if not is_on_disk(body := self._body):
+            return in_pages([*body.elements()])
+        pages = body.cells.pinned(PAGE)  # type: ignore[attr-defined]
         return len(self), ([member for member, cell in page if cell[VALUE] is not None] for page in pages)
 
     def add(self, members: Sequence[bytes]) -> int:
@@ -405,6 +410,8 @@ class SortedSetView(CellsView):
 
     def items(self) -> Iterable[Scored]:
         """Every member and score."""
+        if is_on_disk(self._body):  # these lie among no tombstones
+            return self.slice(0, len(self))
         return ((member, score_of(cell)) for member, cell in self._body.items())
 
     def put(self, pairs: Sequence[Scored]) -> None:
@@ -459,9 +466,9 @@ class SortedSetView(CellsView):
 
     def pages(self, start: int, stop: int, *, reverse: bool = False) -> Pages:
         """The same in pages."""
-        if start >= stop or not hasattr(scores := self._body.scores(), "pinned"):
+        if start >= stop or not is_on_disk(self._body):
             return in_pages(self.slice(start, stop, reverse=reverse))
-        pages = scores.pinned(start, stop, reverse, PAGE)
+        pages = self._body.scores().pinned(start, stop, reverse, PAGE)  # type: ignore[attr-defined]
         return stop - start, ([(member, score) for score, member in page] for page in pages)
 
     def random(self, count: int, *, distinct: bool) -> list[Scored]:

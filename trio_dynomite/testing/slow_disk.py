@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from trio_dynomite.topology.partitioner import Partitioner
 
 _FOLDER = "/dev/shm" if os.access("/dev/shm", os.W_OK) else None
-_TUNING = Tuning(cache=4 << 20, write_buffer=1 << 20, write_buffers=2, packed_size=120)
+_TUNING = Tuning(cache=4 << 20, write_buffer=1 << 20, write_buffers=2, packed_size=120, many=4)
 _CACHES = (0, 2000, 20_000)
 _READS_S = (0.0001, 0.001, 0.001, 0.005, 0.03)
 _AT_HAND, _FAILS, _CONGESTS, _WAITS = 0.2, 0.01, 0.01, 0.2

@@ -5,7 +5,7 @@ from random import Random
 import pytest
 
 from tests.engines import rocks_store
-from tests.rocks import counted, faults, keyspace
+from tests.rocks import counted, faults, keyspace, settle
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.errors import CommandError
 from trio_dynomite.storage.memory import MemoryStore
@@ -104,10 +104,26 @@ def test_a_large_range_is_read_in_a_row(kind, removal):
 def test_trimming_a_long_list_writes_a_few_keys():
     ks = keyspace(store := rocks_store(redis_slot))
     run(ks, FILL["list"])
-    store.commit()
+    settle(store)
     before = store.disk.sequence
 
     run(ks, ["LTRIM k 1400 -1"])
     store.commit()
 
     assert store.disk.sequence - before < 10
+
+
+def test_a_replica_takes_a_copy_without_reading_the_collection_that_it_replaces():
+    primary, replica = keyspace(MemoryStore(redis_slot)), rocks_store(redis_slot)
+    run(primary, [f"SADD k {names(range(3000))}", "SADD source e1 new"])
+    replica.apply(1, primary.effects)
+    settle(replica)
+    primary.effects.clear()
+    run(primary, ["RENAME source k"])
+    before = counted(replica)
+
+    replica.apply(1, primary.effects)
+
+    assert counted(replica) - before < 20
+    assert sorted(keyspace(replica).set_at(b"k")) == [b"e1", b"new"]
+    assert (replica.slot_digests([SLOT]), faults(replica)) == (primary.store.slot_digests([SLOT]), [])

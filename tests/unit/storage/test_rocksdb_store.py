@@ -6,10 +6,11 @@ from random import Random
 from typing import Any
 
 import pytest
+from attrs import evolve
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from tests.engines import folder, litter
+from tests.engines import BOTH_FORMS, folder, litter
 from tests.rocks import act, faults, keyspace, known, opened
 from tests.writes import NOW
 from trio_dynomite.data.effect import FLUSH
@@ -82,7 +83,7 @@ def test_rocksdb_path_that_is_locked_or_is_a_file_is_refused(path: str) -> None:
 
 @pytest.fixture
 def store(path: str) -> Iterator[RocksStore]:
-    store = opened(path)
+    store = opened(path, evolve(BOTH_FORMS, many=10**6))  # the tests count the keys of each commit
     yield store
     store.close()
 

@@ -2,8 +2,8 @@
 
 If not all records are in memory, a frame waits until those of its keys are cached, and a frame with writes
 until storage keeps up. A frame with a large collection waits while it is decoded (`long_frames.py`). Later
-frames wait behind it, so the order stays. Only heartbeats pass, if the wait is for a congested disk or for a
-large collection.
+frames wait behind it, so the order stays. Only heartbeats pass, if the wait is for a congested disk, or for a
+large collection that is decoded or read.
 """
 
 from __future__ import annotations
@@ -86,7 +86,7 @@ class FrameQueue:
 
     @property
     def _is_slow(self) -> bool:
-        return self.store.is_congested or self.undecoded > 0
+        return self.store.is_slow or self.undecoded > 0
 
     @property
     def holds_heartbeats(self) -> bool:
@@ -109,9 +109,7 @@ class FrameQueue:
     def take(self, message: Fields) -> None:
         """The same with a decoded frame. A mistake ends the connection."""
         frame = _Frame(message)
-        frame.is_here = not self._fetches or self.store.when_here(
-            self._keys_of(message), partial(self._arrived, frame), self._uses_of(message)
-        )
+        frame.is_here = self._fetch(frame)
         if frame.is_here and not self._frames and self._may_write(message):
             self._handle(message)
             return
@@ -119,6 +117,14 @@ class FrameQueue:
         self._heartbeats += isinstance(message, Report)
         if self._is_slow:
             self._pass_heartbeats()
+
+    def _fetch(self, frame: _Frame) -> bool:
+        """Whether a frame has its records. If not, they are fetched."""
+        if not self._fetches or (message := frame.message) is None:
+            return True
+        return self.store.when_here(
+            self._keys_of(message), partial(self._arrived, frame), self._uses_of(message)
+        )
 
     def _handle(self, message: Fields) -> None:
         try:
@@ -143,7 +149,8 @@ class FrameQueue:
             self.on_mistake(mistake)
             return
         self.undecoded -= 1
-        self._arrived(frame)
+        if self._fetch(frame):
+            self._arrived(frame)
 
     def stop(self) -> None:
         """Decode no more: the connection ends."""

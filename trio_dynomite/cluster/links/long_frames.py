@@ -1,7 +1,8 @@
 """Decode a frame with large collections in steps, and build their bodies apart from the keyspace.
 
 The frame is then handled like any other, in its place (`frame_queue.py`). A `Built` stands for each such
-collection, so putting it at a key visits no element. This needs the native core, and records in memory.
+collection, so putting it at a key visits no element. This needs the native core, and records in memory or
+in RocksDB.
 
 Meanwhile, anti-entropy skips its turn. Writes at `DC_ONE` are merged even if their connection ends.
 """
@@ -50,7 +51,7 @@ _short_values: Callable[[memoryview, int, int, int], tuple[int, int]] = compiled
 def reader_in_steps(store: Store) -> ReadInSteps | None:
     """Return what reads such frames for a store; None if it cannot take their bodies."""
     containers = store.containers
-    is_able = isinstance(containers, NativeBodies) and store.capabilities.is_in_memory
+    is_able = isinstance(containers, NativeBodies) and not store.capabilities.is_remote
     return partial(_steps, containers) if is_able else None
 
 
@@ -139,7 +140,11 @@ class _Reader:
             yield from self._pages(self._array(), body.items.extend)
             return body
         cells, (made,) = self.containers.new_cells(kind), self._short(1)
-        yield from self._pages(self._array(), lambda flat: cells.merge(unpack_cells((kind, made, flat)), 0))
+
+        def add(flat: list[Any]) -> None:
+            cells.merge(unpack_cells((kind, made, cells.load_plain(flat))), 0)
+
+        yield from self._pages(self._array(), add)
         return cells
 
     def _draft(self, kind: str, count: int, *, is_wanted: bool) -> Steps[Any]:

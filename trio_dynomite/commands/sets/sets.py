@@ -92,7 +92,7 @@ def _pop(ks: Keyspace, key: bytes, count: int) -> list[bytes]:
     view = ks.set_at(key)
     members = view.random(count, distinct=True)
     if members:
-        view.remove(members)
+        view.take_out(members)
         if ks.wants_events:
             removed(ks, "spop", key)
     return members

@@ -48,7 +48,7 @@ def _take(ks: Keyspace, key: bytes, count: int, highest: bool) -> list[Scored]:
     if not count:
         return []
     taken = view.slice(size - count, size, reverse=True) if highest else view.slice(0, count)
-    view.remove([member for member, _ in taken])
+    view.take_out([member for member, _ in taken])
     if ks.wants_events:
         removed(ks, "zpopmax" if highest else "zpopmin", key)
     return taken

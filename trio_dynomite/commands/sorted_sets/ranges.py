@@ -305,7 +305,7 @@ def _remove(ks: Keyspace, key: bytes, within: Range, event: str) -> bytes:
     start, stop = within.ranks(view)
     if start == stop:
         return ZERO
-    view.remove([member for member, _ in view.slice(start, stop)])
+    view.take_out([member for member, _ in view.slice(start, stop)])
     if ks.wants_events:
         removed(ks, event, key)
     return integer(stop - start)

@@ -6,18 +6,21 @@ module's value is in the header itself. Changes to the groups of a stream are wr
 (`groups.py`). A header begins with a number if its elements are long (`DiskContainers.small_at`).
 """
 
+from collections import Counter
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from trio_dynomite.data.cells import Draw, PythonCells
+from trio_dynomite.data.cells import SORTED_SET, Cells, Draw, PythonCells
 from trio_dynomite.data.entry_id import ID_MAX
 from trio_dynomite.data.opaque import OPAQUE, OpaqueBody
 from trio_dynomite.data.sequence import LIST, ListBody
 from trio_dynomite.data.stream import StreamBody
 from trio_dynomite.data.uses import (
     ALL,
+    AtOnce,
     Draws,
     Every,
+    Excess,
     Guess,
     Ids,
     Places,
@@ -38,7 +41,6 @@ from trio_dynomite.storage.rocksdb.order import DiskOrder
 from trio_dynomite.storage.rocksdb.packed_cells import KINDS
 
 _STREAM = "stream"
-_ALL_PARTS = (Places(0, ALL), Span(0, -1), Ids(0, ID_MAX, ALL))
 _LOOKUP_ELEMENTS = 16
 """Reading so many elements in a row costs about as much as looking one up."""
 
@@ -109,10 +111,26 @@ def _stream(containers: DiskContainers, counters: list[Any]) -> StreamBody:
     return StreamBody(containers.entries(), *ids, added, containers.groups.load(), containers=containers)
 
 
+def spread(body: Any, containers: DiskContainers) -> Any:
+    """Return a copy of a body in new containers."""
+    if body.kind == _STREAM:
+        stream = body.without_entries(containers)
+        stream.entries.load(body.items())
+        return stream
+    if not isinstance(body, Cells) or type(body) is PythonCells or body.due_ms:
+        return body.on(containers)
+    new: Any = PythonCells(body.kind, containers, body.made, body.live, 0, body.sum, body.dead)
+    new.cells.load_native(body)
+    if new._scores is not None:
+        new._scores.load_native(body)
+    return new
+
+
 def used_of(large: Mapping[bytes, Any], uses: Uses) -> list[tuple[Any, Use]]:
     """Return the uses of these bodies in containers, in terms of their elements."""
     least: dict[Every, int]
     uses, least = list(uses), {}
+    sharers = Counter([use for _, use in uses if type(use) is Every])
     for key, use in uses:
         if type(use) is Every:
             least[use] = min(least.get(use, ALL), _members(large.get(key)))
@@ -122,15 +140,27 @@ def used_of(large: Mapping[bytes, Any], uses: Uses) -> list[tuple[Any, Use]]:
             continue
         if type(use) is list:
             used.append((body, use))
+        elif isinstance(use, Excess):
+            used.append((body, AtOnce(Ids(0, ID_MAX, len(body) - use.length))))
         elif isinstance(use, Every):
             is_read = _members(body) <= least[use] * _LOOKUP_ELEMENTS
-            used += [(body, part) for part in _ALL_PARTS] if is_read else [(body, Guess([]))]
+            parts = _parts_of(body, is_looked_up=sharers[use] > 1)
+            used += [(body, AtOnce(part)) for part in parts] if is_read else [(body, Guess([]))]
         elif not isinstance(use, Undelivered):
             used.append((body, use))
         elif body.kind == _STREAM and (group := body.groups.get(use.group)) is not None:
             # The group's lag is counted from the first entry.
             used += [(body, Ids(0, ID_MAX, 1)), (body, Ids(group.last_id + 1, ID_MAX, use.number))]
     return used
+
+
+def _parts_of(body: Any, *, is_looked_up: bool) -> list[Use]:
+    """Return what `Every` reads of a body. A sorted set is walked by its scores."""
+    if body.kind == SORTED_SET:
+        return [Span(0, -1), Places(0, ALL)] if is_looked_up else [Span(0, -1)]
+    return [
+        Span(0, -1) if body.kind == LIST else Ids(0, ID_MAX, ALL) if body.kind == _STREAM else Places(0, ALL)
+    ]
 
 
 def _members(body: Any) -> int:

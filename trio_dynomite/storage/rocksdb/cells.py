@@ -7,21 +7,31 @@ cells stay decoded (`recent.py`), and so do the live ones among many tombstones 
 """
 
 from collections.abc import Callable, Iterable, Iterator
-from itertools import islice
+from itertools import chain, islice
 
 from xxhash import xxh3_64_digest
 
 from trio_dynomite.data.buckets import PLACE_MASK, Page
-from trio_dynomite.data.compact_cells import CompactCell, full_cell
+from trio_dynomite.data.cells import Cells
+from trio_dynomite.data.compact_cells import CompactCell, compact, full_cell
 from trio_dynomite.data.record import VALUE, Record
 from trio_dynomite.data.uses import ALL, Places
-from trio_dynomite.storage.codec import decode_cell, decode_record, encode_cell, encode_record
-from trio_dynomite.storage.rocksdb.disk import FIRST_CHUNK, Area, Pair, Range
+from trio_dynomite.storage.codec import decode_record, encode_cell, encode_record
+from trio_dynomite.storage.rocksdb.deferred import Pair
+from trio_dynomite.storage.rocksdb.disk import FIRST_CHUNK, Area, Range
+from trio_dynomite.storage.rocksdb.order import DiskOrder
 from trio_dynomite.storage.rocksdb.pinned import Pinned
 from trio_dynomite.storage.rocksdb.recent import UNKNOWN
 from trio_dynomite.storage.rocksdb.sparse import SIZE_MIN, SPARSE
+from trio_dynomite.storage.rocksdb.stored import (
+    PLACE_BYTES,
+    burial,
+    cell_keys,
+    cells_in,
+    decoded,
+    stored_cells,
+)
 
-_PLACE_BYTES = 6
 _STRETCH = 8
 """The average number of elements in a stretch of places."""
 _STRETCH_MAX = 40
@@ -46,11 +56,21 @@ class DiskCells:
         return self.size
 
     def _key(self, element: bytes) -> bytes:
-        return self._prefix + xxh3_64_digest(element)[-_PLACE_BYTES:] + element  # as `buckets.place`
+        return self._prefix + xxh3_64_digest(element)[-PLACE_BYTES:] + element  # as `buckets.place`
+
+    def keys_of(self, elements: list[bytes]) -> list[bytes]:
+        """Return the keys of these elements."""
+        keys: list[bytes] = cell_keys(self._prefix, elements)
+        return keys
+
+    @property
+    def all_keys(self) -> Range:
+        """The range of all cells."""
+        return Range(self._prefix, self._area.upper, self.size)
 
     def entries_of(self, elements: list[bytes]) -> list[bytes]:
         """Return the keys that `get` would read from the database for these elements."""
-        return self._written().unchanged(self._recent.missing(map(self._key, elements)))
+        return self._written().unchanged(self._recent.missing(self.keys_of(elements)))
 
     def ranges_of(self, use: Places) -> list[Range]:
         """Return what `page` would read, or a listing."""
@@ -64,15 +84,25 @@ class DiskCells:
 
     def get_all(self, elements: list[bytes]) -> list[Record | None]:
         """Like `get`, for many elements."""
-        found = self._written().get_all([*map(self._key, elements)], self.size)
-        return [None if data is None else decode_record(data) for data in found]
+        cells: list[Record | None] = decoded(self._written().get_all(self.keys_of(elements), self.size))
+        return cells
 
-    def bury(self, elements: list[bytes], tombstone: Record) -> None:
-        """Replace the cells of many existing elements."""
-        keys = [*map(self._key, elements)]
-        self._area.put_all(dict.fromkeys(keys, encode_record(tombstone)))
-        self._recent.forget(keys)
+    def bury(
+        self, elements: list[bytes], stamp: int, scores: DiskOrder | None
+    ) -> tuple[int, int, list[bytes]]:
+        """Give tombstones to many elements, as `stored.burial` finds them. Return how many, the change of the
+        body's sum, and the other elements."""
+        keys = self.keys_of(elements)
+        values = self._written().get_all(keys, self.size)
+        gone, gone_scores, change, left = burial(
+            keys, values, stamp, b"" if scores is None else scores.prefix
+        )
+        self._area.put_all(gone)
+        self._recent.forget(gone)
         self._sparse.drop(self._prefix)
+        if scores is not None and gone_scores:
+            scores.remove_all(gone_scores)
+        return len(gone), change, left
 
     def _at(self, key: bytes) -> Record | None:
         cell = self._recent.get(key)
@@ -96,7 +126,12 @@ class DiskCells:
     def load(self, cells: dict[bytes, CompactCell], hashes: Iterable[int]) -> None:
         """Fill a new map, of whose keys nothing is stored or remembered."""
         self.size = len(cells)
-        self._area.put_all({self._key(element): encode_cell(cell) for element, cell in cells.items()})
+        self._area.put_all(dict(zip(self.keys_of([*cells]), map(encode_cell, cells.values()), strict=True)))
+
+    def load_native(self, body: Cells) -> None:
+        """The same with the cells of a body in the native core."""
+        self.size = body.live + body.dead
+        self._area.put_all(stored_cells(self._prefix, body))
 
     def __delitem__(self, element: bytes) -> None:
         key = self._key(element)
@@ -109,42 +144,37 @@ class DiskCells:
 
     def items(self) -> Iterator[tuple[bytes, Record]]:
         """Iterate over all elements and cells, in the order of places."""
-        at = len(self._prefix) + _PLACE_BYTES
-        for key, data in self._area.walk(first=self._first_chunk()):
-            yield key[at:], decode_record(data)
+        return chain.from_iterable(self._portions())
 
     def portions(self, *, living: bool = False) -> Iterable[Iterable[tuple[bytes, CompactCell]]]:
-        """Like `items`, with cells in the form that is kept in memory."""
+        """Like `items`. Cells may be in the form that is kept in memory."""
         if not living or self.size < SIZE_MIN:
             return self._portions()
         if (live := self._sparse.get(self._prefix)) is None:
             return self._find_live()
-        at = len(self._prefix) + _PLACE_BYTES
+        at = len(self._prefix) + PLACE_BYTES
         return [[(key[at:], live[key]) for key in sorted(live)]]
 
     def pinned(self, page: int) -> Iterator[list[tuple[bytes, Record]]]:
         """Like `items`, in pages that show no later write."""
-        at = len(self._prefix) + _PLACE_BYTES
-        pages = Pinned(self._written(), Range(self._prefix, self._area.upper, self.size), page)
-        return ([(key[at:], decode_record(data)) for key, data in pairs] for pairs in pages)
+        return (cells_in(self._prefix, pairs) for pairs in Pinned(self._written(), self.all_keys, page))
 
-    def _portions(self) -> Iterator[list[tuple[bytes, CompactCell]]]:
-        at = len(self._prefix) + _PLACE_BYTES
+    def _portions(self) -> Iterator[list[tuple[bytes, Record]]]:
         for pairs in self._written().chunks(first=self._first_chunk()):
-            yield [(key[at:], decode_cell(data)) for key, data in pairs]
+            yield cells_in(self._prefix, pairs)
 
-    def _find_live(self) -> Iterator[list[tuple[bytes, CompactCell]]]:
+    def _find_live(self) -> Iterator[list[tuple[bytes, Record]]]:
         """Like `_portions`, and keep the live cells if they are few."""
         live, portions, seen = self._sparse.begin(self._prefix), self._portions(), 0
         for portion in portions:
             seen += len(portion)
-            found = [pair for pair in portion if type(pair[1]) is bytes or pair[1][VALUE] is not None]
+            found = [pair for pair in portion if pair[1][VALUE] is not None]
             if (len(live) + len(found)) * SPARSE > seen + SIZE_MIN // 2:  # the first ones are a fair sample
                 self._sparse.drop(self._prefix)
                 yield found
                 yield from portions
                 return
-            live.update([(self._key(element), cell) for element, cell in found])
+            live.update([(self._key(element), compact(cell)) for element, cell in found])
             yield found
         self._sparse.keep(self._prefix, live)
 
@@ -154,13 +184,13 @@ class DiskCells:
 
     def between(self, start: int, end: int) -> Iterable[tuple[bytes, CompactCell]]:
         """Return the elements from place `start` up to `end`, and their cells."""
-        at, pairs = len(self._prefix) + _PLACE_BYTES, self._area.walk(self._edge(start), self._edge(end))
+        at, pairs = len(self._prefix) + PLACE_BYTES, self._area.walk(self._edge(start), self._edge(end))
         return [(key[at:], decode_record(data)) for key, data in pairs]
 
     def page(self, cursor: int, limit: int, *, living: bool = False) -> Page:
         """Return at least `limit` elements from `cursor` on, and the next cursor; 0: the end."""
         head = len(self._prefix)
-        at = head + _PLACE_BYTES
+        at = head + PLACE_BYTES
         found: list[tuple[bytes, Record]] = []
         before = b""
         for key, data in self._area.walk(self._edge(cursor), first=limit + 2):
@@ -177,11 +207,11 @@ class DiskCells:
         that one may have. If the stretch has no such element, both are chosen again."""
         if live := self._sparse.get(self._prefix):
             key = next(islice(live, draw(len(live)), None))
-            return key[len(self._prefix) + _PLACE_BYTES :], full_cell(live[key])
+            return key[len(self._prefix) + PLACE_BYTES :], full_cell(live[key])
         for _ in range(_TRIES):
             drawn = self._area.disk.draws.take(self._prefix) or self._draw(draw)
             if (pair := self._last_in(drawn)) is not None:
-                return pair[0][len(self._prefix) + _PLACE_BYTES :], decode_record(pair[1])
+                return pair[0][len(self._prefix) + PLACE_BYTES :], decode_record(pair[1])
         everything = list(self.items())
         return everything[draw(len(everything))]
 
@@ -198,7 +228,7 @@ class DiskCells:
             if (pair := self._last_in(drawn)) is not None and decode_record(pair[1])[VALUE] is not None:
                 self._area.disk.draws.keep(self._prefix, drawn)
                 number -= 1
-        yield Range(self._prefix, self._area.upper, self.size)
+        yield self.all_keys
 
     def _draw(self, draw: Callable[[int], int]) -> Range:
         """Return a stretch, up to the element that is wanted."""
@@ -212,7 +242,7 @@ class DiskCells:
         return next(islice(pairs, drawn.limit - 1, None), None)
 
     def _edge(self, at_place: int) -> bytes:
-        return self._area.upper if at_place > PLACE_MASK else self._prefix + at_place.to_bytes(_PLACE_BYTES)
+        return self._area.upper if at_place > PLACE_MASK else self._prefix + at_place.to_bytes(PLACE_BYTES)
 
     def drop(self) -> None:
         """Delete all cells; the map must not be used any more."""

@@ -8,7 +8,6 @@ Each number is used only once, so keys of a deleted body never become part of an
 from collections.abc import Iterable
 from typing import Any
 
-from trio_dynomite.storage.codec import score_in, sortable, unsigned, unsigned_in
 from trio_dynomite.storage.rocksdb.cells import DiskCells
 from trio_dynomite.storage.rocksdb.disk import Area, Disk
 from trio_dynomite.storage.rocksdb.entries import DiskEntries
@@ -21,7 +20,6 @@ SMALL_AT = 64
 """Half as many elements as one value can have, so that a body does not change its form at every write."""
 _CELLS, _SCORES, _EXPIRING, _ELEMENTS, _ENTRIES, _GROUPS = b"c", b"s", b"d", b"l", b"e", b"g"
 _LETTER_AT = len(BODIES) + 2 + 6
-_CODECS = {"scores": (_SCORES, sortable, score_in), "deadlines": (_EXPIRING, unsigned, unsigned_in)}
 
 
 def bodies_of(slot: int) -> bytes:
@@ -69,9 +67,9 @@ class DiskContainers:
 
     def order(self, name: str, values: Iterable[Any]) -> DiskOrder:
         """Return the order `name`, with `values` in it if it is new."""
-        letter, encode, decode = _CODECS[name]
-        front = self._fronts.get(name, b"")
-        order = DiskOrder(self._area(letter), self.sizes.get(name, 0), encode, decode, front)
+        has_scores, front = name == "scores", self._fronts.get(name, b"")
+        area = self._area(_SCORES if has_scores else _EXPIRING)
+        order = DiskOrder(area, self.sizes.get(name, 0), front, has_scores=has_scores)
         order.load(values)
         return order
 

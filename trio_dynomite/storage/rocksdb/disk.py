@@ -5,6 +5,8 @@ collected there, and `commit` writes all of them as one batch. So a killed proce
 end, never half a record. After a power loss, only what was synced is certain (`syncing.py`); syncing here
 would block the node.
 
+What is committed is in the database, or in the pages of `deferred.py`. `kept.py` may have a copy.
+
 Traps of rocksdict 0.3.29: an iterator keeps the database locked after `close`, so only those of `read_ahead`
 and `pinned.py` outlive a call; `set_iterate_lower_bound` sets the upper bound; each `delete_range` makes the
 next read sort all of them again, so it is used for large ranges only; `items` ends at a damaged block as if
@@ -13,7 +15,7 @@ nothing followed.
 
 from collections.abc import Callable, Generator, Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
-from itertools import chain, islice
+from itertools import chain, filterfalse, islice
 from math import inf
 from typing import Any, NamedTuple
 from weakref import WeakSet
@@ -22,12 +24,12 @@ from rocksdict import ReadOptions, WriteBatch
 from sortedcontainers import SortedList
 
 from trio_dynomite.errors import NoRoomError, UnreadableError
+from trio_dynomite.storage.rocksdb.deferred import PAGES, Changes, Deferred, Pair, overlaid
 from trio_dynomite.storage.rocksdb.draws import Draws
+from trio_dynomite.storage.rocksdb.kept import Kept
 from trio_dynomite.storage.rocksdb.opening import BLOCK_BYTES, Opened, Tuning, open_database
 from trio_dynomite.storage.rocksdb.recent import RecentCells
 from trio_dynomite.storage.rocksdb.sparse import SparseBodies
-
-Pair = tuple[bytes, bytes]
 
 _UNKNOWN = b"?"
 """Marks a key without pending changes; compared by identity."""
@@ -48,7 +50,7 @@ _RANGE_FROM = 1024
 """From this many keys on, a range is deleted as a range."""
 _HOLLOW_FROM = 50_000
 """From this many keys on, the disk space of a deleted body is freed immediately."""
-_BODY_PREFIX_BYTES = 1 + 2 + 6 + 1
+BODY_PREFIX_BYTES = 1 + 2 + 6 + 1
 """Bytes before the container's letter in the keys of a body (`containers.py`)."""
 
 
@@ -61,6 +63,11 @@ class Range(NamedTuple):
     reverse: bool = False
 
 
+def are_dense(count: int, size: int) -> bool:
+    """Whether so many of `size` keys are found faster by walking through all."""
+    return count * _GET_KEYS > size
+
+
 def options(upper: bytes, limit: int) -> ReadOptions:
     """Return the options for reading so many keys. The caller must keep `upper` while it iterates."""
     chosen = ReadOptions()
@@ -71,7 +78,7 @@ def options(upper: bytes, limit: int) -> ReadOptions:
 
 
 class Disk:
-    """The areas of a database."""
+    """The areas of a database. Making it raises UnreadableError if its pages are damaged."""
 
     def __init__(self, opened: Opened, tuning: Tuning) -> None:
         self.tuning, self.opened = tuning, opened
@@ -115,6 +122,13 @@ class Disk:
         self.draws = Draws[Range]()
         self.may_be_slow: Callable[[], bool] = lambda: True
         """Whether reads have waited lately. If not, reading more of a file than one block only costs time."""
+        self.kept: list[Kept] = []
+        self.settles = False
+        """Whether the next commit settles some pages."""
+        self.mark: Callable[[bool], Changes] = lambda has_pages: {}
+        """Returns what tells older versions whether there are pages, which they would overlook."""
+        self.deferred = Deferred(tuning.many)
+        self.deferred.load(page for _, page in self._stored_walk(PAGES, b"%c" % (PAGES[0] + 1)))
 
     @property
     def cells_bytes(self) -> int:
@@ -131,7 +145,7 @@ class Disk:
     @property
     def is_pending(self) -> bool:
         """Whether there is anything to commit."""
-        return bool(self.written or self.doomed or self._wiped or self.gone)
+        return bool(self.written or self.doomed or self._wiped or self.gone or self.settles)
 
     @property
     def is_damaged(self) -> bool:
@@ -169,6 +183,11 @@ class Disk:
     def _committed_all(self) -> None:
         self.commits += 1
         self.sequence = self.database.latest_sequence_number()
+        self.deferred.committed()
+        self.settles = False
+        for kept in self.kept:
+            if (area := self.written.get(kept.prefix)) is not None:
+                kept.written(area.pending)
         for area in self.written.values():
             area.committed()
         self.written.clear()
@@ -179,22 +198,32 @@ class Disk:
 
     def _batch(self, put_more: Callable[[WriteBatch], None] | None) -> WriteBatch:
         batch = WriteBatch(raw_mode=True)
-        put = batch.put
+        deferred = self.deferred
         for area in self.written.values():
             for lower, upper in area.cuts:
-                batch.delete_range(lower, upper)
-            for key, value in area.pending.items():
-                if value is None:
-                    del batch[key]
-                else:
-                    put(key, value)
+                self._delete(batch, lower, upper)
+            _put_all(batch, deferred.take(area.pending) if area.prefix[1:] else area.pending)
         if put_more is not None:
             put_more(batch)
         for key in self.gone:
+            self._forget(key, key + b"\0")
             del batch[key]
         for lower, upper in self.doomed + self._wiped:
-            batch.delete_range(lower, upper)
+            self._delete(batch, lower, upper)
+        if deferred.is_in_use:
+            changes, has_pages = deferred.to_write(settles=self.settles)
+            _put_all(batch, changes)
+            _put_all(batch, self.mark(has_pages))
         return batch
+
+    def _delete(self, batch: WriteBatch, lower: bytes, upper: bytes) -> None:
+        self._forget(lower, upper)
+        batch.delete_range(lower, upper)
+
+    def _forget(self, lower: bytes, upper: bytes) -> None:
+        self.deferred.cut(lower, upper)
+        for kept in self.kept:
+            kept.cut(lower, upper)
 
     def _hide_wiped(self) -> None:
         """Delete a range key by key, because keys in it may soon be written again."""
@@ -209,8 +238,45 @@ class Disk:
         pairs: Iterator[Pair] = self.database.items(from_key=lower, read_opt=options(upper, CHUNK_MAX))
         return pairs
 
+    def get(self, key: bytes) -> bytes | None:
+        """Return the committed value of `key`. Raises UnreadableError."""
+        for kept in self.kept:
+            if (value := kept.get(key, _UNKNOWN)) is not _UNKNOWN:
+                return value
+        if self.deferred.used and (value := self.deferred.get(key, _UNKNOWN)) is not _UNKNOWN:
+            return value
+        self.before_read()
+        get = self.database.get
+        try:
+            found: bytes | None = get(key)
+        except Exception as why:  # RocksDB's errors have no type of their own
+            raise self.unreadable(key, why) from None
+        return found
+
     def pairs(self, lower: bytes, upper: bytes, limit: int, *, reverse: bool = False) -> list[Pair]:
         """Return up to `limit` committed pairs from one end of a range. Raises UnreadableError."""
+        for kept in self.kept:
+            if (pairs := kept.between(lower, upper, limit, reverse=reverse)) is not None:
+                return pairs
+        if self.deferred.used and self.deferred.covers(lower, upper):
+            stored = self._stored_walk(lower, upper, limit, reverse)
+            changes = self.deferred.changes(lower, upper, reverse=reverse)
+            return [*islice(overlaid(stored, changes, reverse=reverse), limit)]
+        pairs = self._stored(lower, upper, limit, reverse)
+        if len(self.at_hand) < _AT_HAND_MAX:
+            self.at_hand.update([pair for pair in pairs if len(pair[1]) < _AT_HAND_BYTES])
+        return pairs
+
+    def _stored_walk(
+        self, lower: bytes, upper: bytes, limit: int = FIRST_CHUNK, reverse: bool = False
+    ) -> Iterator[Pair]:
+        while len(pairs := self._stored(lower, upper, limit, reverse)) == limit:
+            yield from pairs
+            lower, upper = (lower, pairs[-1][0]) if reverse else (pairs[-1][0] + b"\0", upper)
+            limit = max(limit, FIRST_CHUNK)
+        yield from pairs
+
+    def _stored(self, lower: bytes, upper: bytes, limit: int, reverse: bool) -> list[Pair]:
         self.before_read()
         pairs: list[Pair]
         cursor, pairs = self.database.iter(options(upper, limit if self.may_be_slow() else 0)), []
@@ -232,14 +298,18 @@ class Disk:
             raise self.unreadable(lower, why) from None
         finally:
             del cursor  # or an exception would keep it
-        if len(self.at_hand) < _AT_HAND_MAX:
-            self.at_hand.update([pair for pair in pairs if len(pair[1]) < _AT_HAND_BYTES])
         return pairs
 
-    def read_ahead(self, ranges: Iterable[Range], room: int) -> Generator[None, None, None]:
-        """Bring up to `room` bytes of ranges into RocksDB's cache. Yield wherever it may have waited."""
+    def read_ahead(self, ranges: Iterable[Range | None], room: int) -> Generator[None, None, None]:
+        """Bring up to `room` bytes of ranges into RocksDB's cache. Yield wherever it may have waited.
+
+        None stands for a step in which `ranges` has read by itself."""
         with self.held() as database, suppress(Exception):  # their user reads again, and gets the error
-            for lower, upper, limit, reverse in ranges:
+            for part in ranges:
+                if part is None:
+                    yield
+                    continue
+                lower, upper, limit, reverse = part
                 pairs = database.items(reverse, None if reverse else lower, options(upper, limit))
                 pause_at = room
                 for key, value in islice(pairs, limit):
@@ -323,6 +393,15 @@ class Disk:
             self.database.close()
 
 
+def _put_all(batch: WriteBatch, changes: Changes) -> None:
+    put = batch.put
+    for key, value in changes.items():
+        if value is None:
+            del batch[key]
+        else:
+            put(key, value)
+
+
 class _Gone:
     """Stands for a database that could not be reopened, until the process has ended."""
 
@@ -335,7 +414,7 @@ class _Gone:
 
 def prefix_of(key: bytes) -> bytes:
     """Return the prefix of the area to which a header, or a part of a body, belongs."""
-    return key[:_BODY_PREFIX_BYTES] if key[:1] == b"B" else key[:1]
+    return key[:BODY_PREFIX_BYTES] if key[:1] == b"B" else key[:1]
 
 
 class Area:
@@ -367,26 +446,30 @@ class Area:
             return None
         if (value := self.disk.at_hand.get(key, _UNKNOWN)) is not _UNKNOWN:
             return value
-        self.disk.before_read()
-        get = self.disk.database.get
-        try:
-            found: bytes | None = get(key)
-        except Exception as why:  # RocksDB's errors have no type of their own
-            raise self.disk.unreadable(key, why) from None
-        return found
+        return self.disk.get(key)
 
     def get_all(self, keys: list[bytes], size: int) -> list[bytes | None]:
         """Like `get`, for many of the `size` keys. The turn keeps short values, since it may ask again."""
-        known, pending, found = self.disk.at_hand, self.pending, dict[bytes, bytes | None]()
-        if unknown := {key for key in self.unchanged(keys) if key not in known}:
-            is_dense = len(unknown) * _GET_KEYS > size
-            found = {key: value for key, value in self.walk() if key in unknown} if is_dense else {}
-            found |= {key: self.get(key) for key in sorted(unknown - found.keys())}
-            known.update([pair for pair in found.items() if len(pair[1] or b"") < _AT_HAND_BYTES])
-        return [pending[key] if key in pending else found.get(key) or known[key] for key in keys]
+        disk, unknown, known = self.disk, keys, dict[bytes, bytes | None]()
+        kept = [one.values for one in disk.kept if one.prefix == self.prefix]
+        for source in filter(None, (self.pending, *kept, disk.at_hand)):
+            if len(unknown) == len(keys):
+                with suppress(KeyError):  # usually, one of them has all
+                    return [*map(source.__getitem__, keys)]
+            known.update([(key, source[key]) for key in unknown if key in source])
+            unknown = [key for key in unknown if key not in source]
+        found: dict[bytes, bytes | None] = dict.fromkeys(unknown)
+        if are_dense(len(found), size):
+            found.update([pair for pair in self.walk() if pair[0] in found])
+        else:
+            found = {key: disk.get(key) for key in sorted(found)}
+        disk.at_hand.update([pair for pair in found.items() if len(pair[1] or b"") < _AT_HAND_BYTES])
+        return [*map((known | found).__getitem__, keys)]
 
     def unchanged(self, keys: list[bytes]) -> list[bytes]:
-        """Return those keys that have no pending change."""
+        """Return those keys whose values are in the database."""
+        if self.disk.deferred.used:
+            keys = [*filterfalse(self.disk.deferred.covers, keys)]
         return [key for key in keys if key not in self.pending] if self.pending else keys
 
     def put(self, key: bytes, value: bytes | None) -> None:
@@ -457,8 +540,8 @@ class Area:
                 upper = pairs[-1][0]
             else:
                 lower = pairs[-1][0] + b"\0"
-            size = sum([len(value) for _, value in pairs])
-            limit = min(limit * GROWTH, CHUNK_MAX, 1 + len(pairs) * _CHUNK_BYTES // (size + 1))
+            sizes = [len(value) for _, value in pairs[:: 1 + len(pairs) // FIRST_CHUNK]]
+            limit = min(limit * GROWTH, CHUNK_MAX, 1 + len(sizes) * _CHUNK_BYTES // (sum(sizes) + 1))
 
     def _chunk(self, lower: bytes, upper: bytes, limit: int, reverse: bool) -> list[Pair]:
         """Return some pairs from one end of a range; an empty list if there are none."""

@@ -6,7 +6,7 @@
 would step over the deleted keys in every read.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from itertools import islice
 
 import msgspec
@@ -60,6 +60,17 @@ class DiskEntries:
         """Iterate over the fields and values of all entries, in the order of ids."""
         for _, data in self._area.walk(self._low):
             yield _unpack(data)
+
+    def items(self) -> Iterator[tuple[int, tuple[bytes, ...]]]:
+        """The same with their ids."""
+        at = len(self._prefix)
+        return ((decode(key[at:]), _unpack(data)) for key, data in self._area.walk(self._low))
+
+    def load(self, items: Iterable[tuple[int, tuple[bytes, ...]]]) -> None:
+        """Fill new entries."""
+        pairs = {self._prefix + encode(entry_id): _pack(fields) for entry_id, fields in items}
+        self._area.put_all(pairs)
+        self.size, self._top = len(pairs), self._upper
 
     def __setitem__(self, entry_id: int, fields: tuple[bytes, ...]) -> None:
         key = self._key(entry_id)

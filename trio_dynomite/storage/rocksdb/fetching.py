@@ -15,17 +15,18 @@ the files in memory, and shrink to a few names on a slow disk.
 from collections.abc import Callable, Collection, Iterable
 from contextlib import suppress
 from functools import partial
-from itertools import chain, repeat, starmap
+from itertools import chain, repeat
 from typing import Any, Protocol
 
 from attrs import define, field
 
 from trio_dynomite.data.cells import Draw
-from trio_dynomite.data.uses import Guess, Use
+from trio_dynomite.data.uses import Guess, Use, plain
 from trio_dynomite.storage.rocksdb.bodies import counting, entries_of, is_walk, ranges_of
 from trio_dynomite.storage.rocksdb.cache import Cache
 from trio_dynomite.storage.rocksdb.containers import is_cell
 from trio_dynomite.storage.rocksdb.disk import Area, Disk, Range
+from trio_dynomite.storage.rocksdb.keeping import Keeping, long_and_short
 from trio_dynomite.storage.rocksdb.ranges import Pace, Ranges
 
 _BATCH_MAX, _LARGE = 256, 64
@@ -54,7 +55,7 @@ class _Waiter:
     then: Callable[[], None]
     used: Callable[[], Used] | None
     """None: the elements were asked for."""
-    ranges: Iterable[Range] | None = None
+    ranges: Iterable[Range | None] | None = None
     """None: it walks through no body, or has had its turn."""
     batches: int = 0
 
@@ -119,7 +120,7 @@ class Fetcher:
             self.reader.has_waited()  # from now on, it counts this turn's waits
             self._has_found = self._has_found or self.is_finding()
 
-    def when_read(self, ranges: Iterable[Range], then: Callable[[], None]) -> bool:
+    def when_read(self, ranges: Iterable[Range | None], then: Callable[[], None]) -> bool:
         """As in `Ranges`."""
         if self.reader is None or self.disk.error is not None:
             return True
@@ -164,12 +165,17 @@ class Fetcher:
         """Return the single keys for these uses, and give `waiter` their ranges."""
         if not used:
             return []
-        steps = [*filter(None, starmap(counting, used))] if self.disk.has_long_order else []
+        steps: list[Iterable[Range | None]] = []
+        if self.disk.has_long_order:
+            steps += filter(None, [counting(body, plain(use)) for body, use in used])
+        long, used = long_and_short(used, self.disk.tuning.many)
         if not self.wary:
             used = [(body, use) for body, use in used if not isinstance(use, Guess)]
         elif walks := [one for one in used if is_walk(*one)]:
             self.wary = max(self.wary - len(walks), 0)
             steps.append(part for walk in walks for part in ranges_of(*walk, self.draw))
+        if long:
+            steps.append(Keeping(self.disk).steps(long))
         waiter.ranges = chain(*steps) if steps else None
         return [entry for one in used for entry in entries_of(*one)]
 

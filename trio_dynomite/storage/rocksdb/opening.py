@@ -46,6 +46,8 @@ class Tuning:
     background_jobs: int = 2
     level_base: int = 256 << 20
     packed_size: int = 2 << 10
+    many: int = 2048
+    """So many keys of a container are written and read in several turns. Only tests change it."""
 
 
 @frozen

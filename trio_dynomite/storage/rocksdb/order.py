@@ -11,24 +11,26 @@ write keeps the blocks exact. A rank costs the sum of some sizes and the reading
 RocksDB would step over them in every read.
 """
 
-from bisect import bisect_right
+from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterable, Iterator
 from itertools import accumulate, islice
-from math import copysign
+from operator import eq, itemgetter
 from typing import Any
 
+from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.uses import Guess, Scores, Span, Use
-from trio_dynomite.storage.rocksdb.disk import Area, Pair, Range
+from trio_dynomite.storage.codec import sortable, unsigned, unsigned_in
+from trio_dynomite.storage.rocksdb.deferred import Pair
+from trio_dynomite.storage.rocksdb.disk import Area, Range
 from trio_dynomite.storage.rocksdb.pinned import Pinned
+from trio_dynomite.storage.rocksdb.stored import NUMBER_BYTES, scores_in, sign_of, stored_scores
 
 _BLOCK_MAX = 256
 _NEAR = 4096
 """Values this near to an end are found from there, while there are no blocks."""
 _LONG, _STEP = 4 * _NEAR, 256
 """An order with more values is counted in turns, so many at a time."""
-_NUMBER_BYTES = 8
 _FRONT_BYTES = 24
-_MINUS = b"-"
 _BEYOND = b"\xff"
 """Above the keys of all bodies."""
 
@@ -36,28 +38,17 @@ Value = tuple[Any, bytes]
 """A score or expiry time, and its element."""
 
 
-def _mark(zero: float) -> bytes:
-    return b"" if copysign(1, zero) > 0 else _MINUS
-
-
 class DiskOrder:
     """Implements `containers.Order` for scores or expiry times on disk."""
 
     __slots__ = (
-        *("_decode", "_area", "_counted_to", "_encode", "_first", "_firsts"),
-        *("_high", "_low", "_prefix", "_sizes", "front", "size"),
+        *("_area", "_counted_to", "_encode", "_first", "_firsts"),
+        *("_high", "_low", "prefix", "_sizes", "front", "size"),
     )
 
-    def __init__(
-        self,
-        area: Area,
-        size: int,
-        encode: Callable[[Any], bytes],
-        decode: Callable[[bytes], Any],
-        front: bytes = b"",
-    ) -> None:
-        self._area, self._prefix = area, area.prefix
-        self._encode, self._decode = encode, decode
+    def __init__(self, area: Area, size: int, front: bytes = b"", *, has_scores: bool) -> None:
+        self._area, self.prefix = area, area.prefix
+        self._encode: Callable[[Any], bytes] = sortable if has_scores else unsigned
         self.size = size
         """The number of values."""
         self._first: Value | None = None
@@ -91,7 +82,13 @@ class DiskOrder:
 
     def load(self, values: Iterable[Value]) -> None:
         """Fill a new order. Its bounds stay those of the area."""
-        pairs = {self._key(value): b"" if value[0] else _mark(value[0]) for value in values}
+        self._load({self._key(value): sign_of(value[0]) for value in values})
+
+    def load_native(self, body: Cells) -> None:
+        """The same with the scores of a body in the native core."""
+        self._load(stored_scores(self.prefix, body))
+
+    def _load(self, pairs: dict[bytes, bytes]) -> None:
         self._area.put_all(pairs)
         self.size += len(pairs)
         self._note_size()
@@ -99,7 +96,7 @@ class DiskOrder:
     def add(self, value: Value) -> None:
         """Add a value."""
         key = self._key(value)
-        self._area.put(key, b"" if value[0] else _mark(value[0]))
+        self._area.put(key, b"" if value[0] else sign_of(value[0]))
         self.size += 1
         if self.size == 1:
             self._first, self._low, self._high = value, key, key + b"\0"
@@ -125,17 +122,27 @@ class DiskOrder:
             self._first, self._low = None, key
             self.front = self._front(key)
         if key < self._counted_to:
-            self._count_out(key)
+            self._count_out(bisect_right(self._firsts, key) - 1, 1)
 
-    def remove_all(self, values: list[Value]) -> None:
-        """Remove many existing values."""
-        keys = [*map(self._key, values)]
-        self._area.put_all(dict.fromkeys(keys))
+    def remove_all(self, keys: list[bytes]) -> None:
+        """Remove the values under some existing keys."""
+        keys.sort()
+        lower, upper, area = keys[0], keys[-1] + b"\0", self._area
+        if all(map(eq, keys, map(itemgetter(0), area.walk(lower, upper)))):  # none is between them
+            if not any(area.walk(self._low, lower, first=1)):
+                self._low, self.front = upper, self._front(upper)
+            elif not any(area.walk(upper, self._high, first=1)):
+                self._high = lower
+            area.cut(lower, upper, len(keys), keys)
+        else:
+            area.put_all(dict.fromkeys(keys))
         self.size -= len(keys)
-        self._first = None
-        for key in keys:
-            if key < self._counted_to:
-                self._count_out(key)
+        self._first, stop = None, bisect_left(keys, self._counted_to)
+        while stop:
+            block = bisect_right(self._firsts, keys[stop - 1]) - 1
+            start = bisect_left(keys, self._firsts[block], 0, stop)
+            self._count_out(block, stop - start)
+            stop = start
 
     def bisect_left(self, value: Value) -> int:
         """Return how many values are lower."""
@@ -195,23 +202,32 @@ class DiskOrder:
         block, before = self._block_at(span.start)
         return [Range(self._firsts[block], high, span.stop - before)]
 
+    def at_most(self, use: Scores) -> int:
+        """Return how many values a use may read. This reads none."""
+        if not self._is_counted:
+            return min(self.size, use.number)
+        first, last = (bisect_right(self._firsts, self._key((end, b""))) - 1 for end in (use.low, use.high))
+        return min((last + 1 - first) * _BLOCK_MAX, use.number)
+
     def drop(self) -> None:
         """Delete all values; the order must not be used any more."""
         self._area.drop(self.size)
 
     def _key(self, value: Value) -> bytes:
-        return self._prefix + self._encode(value[0]) + value[1]
+        return self.prefix + self._encode(value[0]) + value[1]
 
     def _front(self, low: bytes) -> bytes:
         """Return `low` without the prefix, shortened for the header. A shorter bound is lower, so it stays
         valid."""
-        at = len(self._prefix)
+        at = len(self.prefix)
         return low[at : at + _FRONT_BYTES]
 
     def _values(self, pairs: list[Pair]) -> list[Value]:
-        at = len(self._prefix)
-        to, decode = at + _NUMBER_BYTES, self._decode
-        return [(-decode(key[at:to]) if mark else decode(key[at:to]), key[to:]) for key, mark in pairs]
+        if self._encode is sortable:
+            scores: list[Value] = scores_in(self.prefix, pairs)
+            return scores
+        at, to = len(self.prefix), len(self.prefix) + NUMBER_BYTES
+        return [(unsigned_in(key[at:to]), key[to:]) for key, _ in pairs]
 
     def _keys(self, lower: bytes, upper: bytes) -> list[bytes]:
         return [key for key, _ in self._area.walk(max(lower, self._low), min(upper, self._high))]
@@ -253,7 +269,7 @@ class DiskOrder:
         keys = [key for key, _ in islice(self._area.walk(lower, self._high, first=_STEP), _STEP)]
         self._firsts += keys[::size]
         self._sizes += [min(size, len(keys) - at) for at in range(0, len(keys), size)]
-        self._firsts[:1], self._sizes[:1] = [self._prefix], self._sizes[:1] or [0]
+        self._firsts[:1], self._sizes[:1] = [self.prefix], self._sizes[:1] or [0]
         self._counted_to = keys[-1] + b"\0" if len(keys) == _STEP else _BEYOND
 
     def _from_block(self, start: int, stop: int) -> list[Pair]:
@@ -282,11 +298,10 @@ class DiskOrder:
             firsts.insert(block + 1, keys[half])
             sizes[block : block + 1] = [half, len(keys) - half]
 
-    def _count_out(self, key: bytes) -> None:
-        """Count a value less in a block. Two blocks that are nearly empty are merged."""
+    def _count_out(self, block: int, count: int) -> None:
+        """Count some values less in a block. Two blocks that are nearly empty are merged."""
         firsts, sizes = self._firsts, self._sizes
-        block = bisect_right(firsts, key) - 1
-        sizes[block] -= 1
+        sizes[block] -= count
         left = block if block + 1 < len(sizes) else block - 1
         if left >= 0 and sizes[left] + sizes[left + 1] <= _BLOCK_MAX // 2:
             sizes[left : left + 2] = [sizes[left] + sizes[left + 1]]

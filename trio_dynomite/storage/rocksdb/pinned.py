@@ -1,17 +1,17 @@
 """Read a range as it is now, a page in each later turn (`commands/long_replies.py`).
 
-An iterator of RocksDB sees no later commit. The pending changes of this turn are copied.
+An iterator of RocksDB sees no later commit. The pending changes of this turn are copied, and so
+is the list of the deferred pages.
 """
 
 from collections.abc import Iterator
 from copy import copy
-from heapq import merge
 from itertools import islice
-from operator import itemgetter
 from typing import Any
 
 from trio_dynomite.errors import UnreadableError
-from trio_dynomite.storage.rocksdb.disk import Area, Pair, Range, options
+from trio_dynomite.storage.rocksdb.deferred import Pair, overlaid
+from trio_dynomite.storage.rocksdb.disk import Area, Range, options
 
 
 class Pinned:
@@ -23,11 +23,13 @@ class Pinned:
         self._pairs: Iterator[Any] = area.disk.database.items(
             reverse, None if reverse else lower, options(upper, part.limit)
         )
+        if area.disk.deferred.covers(lower, upper):
+            changes = area.disk.deferred.copy().changes(lower, upper, reverse=reverse)
+            self._pairs = overlaid(self._pairs, changes, reverse=reverse)
         changed, now = {key: value for key, value in area.pending.items() if lower <= key < upper}, copy(area)
         if changed or now.cuts:
-            kept = (pair for pair in self._pairs if not (pair[0] in changed or now.is_cut(pair[0])))
-            written = sorted([pair for pair in changed.items() if pair[1] is not None], reverse=reverse)
-            self._pairs = merge(kept, written, key=itemgetter(0), reverse=reverse)
+            kept = (pair for pair in self._pairs if not now.is_cut(pair[0]))
+            self._pairs = overlaid(kept, sorted(changed.items(), reverse=reverse), reverse=reverse)
         area.disk.pins.add(self)
 
     def __iter__(self) -> Iterator[list[Pair]]:

@@ -38,7 +38,7 @@ class Ranges:
     disk: Disk
     _queue: deque[tuple[Steps, Callable[[], None]]] = field(factory=deque)
 
-    def when_read(self, ranges: Iterable[Range], then: Callable[[], None], pace: Pace) -> bool:
+    def when_read(self, ranges: Iterable[Range | None], then: Callable[[], None], pace: Pace) -> bool:
         """Whether these ranges were read, and the turn may use them. If not, `then` is called later."""
         steps = self.disk.read_ahead(ranges, self.disk.tuning.cache // _AT_A_TIME)
         if not (self._queue or pace.has_waited()) and _is_done(steps, pace):
@@ -63,7 +63,9 @@ class Ranges:
             pace.resume()
 
     def end_turn(self) -> None:
-        """Drop outdated draws, unless a user may have waited for them."""
+        """Drop what was kept for this turn, and outdated draws, unless a user may have waited for them."""
+        if self.disk.kept:
+            self.disk.kept = [kept for kept in self.disk.kept if not kept.is_done]
         if not self._queue:
             self.disk.draws.drop_outdated()
 

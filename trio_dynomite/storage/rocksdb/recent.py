@@ -7,7 +7,7 @@ Every write of a cell passes here. The cells of a deleted body are left to age, 
 again. There are two generations, as in `cache.py`.
 """
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from typing import Any
 
 from trio_dynomite.data.record import VALUE, Record
@@ -59,11 +59,12 @@ class RecentCells:
         self.wanted.pop(key, None)
         self._keep(key, cell)
 
-    def forget(self, keys: list[bytes]) -> None:
+    def forget(self, keys: Collection[bytes]) -> None:
         """Drop cells that were changed, and are too many to keep. Their memory counts until they age."""
         for known in (self._young, self._old, self.wanted):
-            for key in keys if known else ():
-                known.pop(key, None)
+            few, many = sorted((keys, known), key=len)
+            for key in [key for key in few if key in many]:
+                del known[key]
 
     def _keep(self, key: bytes, cell: Record | None) -> None:
         young = self._young

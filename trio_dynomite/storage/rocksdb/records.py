@@ -28,7 +28,8 @@ from trio_dynomite.storage.rocksdb import bodies
 from trio_dynomite.storage.rocksdb.cache import Cache, Owner
 from trio_dynomite.storage.rocksdb.calendar import DiskExpiryIndex, due
 from trio_dynomite.storage.rocksdb.containers import DiskContainers
-from trio_dynomite.storage.rocksdb.disk import Disk, Pair
+from trio_dynomite.storage.rocksdb.deferred import Pair
+from trio_dynomite.storage.rocksdb.disk import Disk
 from trio_dynomite.storage.rocksdb.fetching import Fetcher
 from trio_dynomite.storage.rocksdb.journal import Journal
 from trio_dynomite.storage.rocksdb.packing import ELEMENTS_MAX, PACKED, Packing, count_of
@@ -161,7 +162,7 @@ class Book:
     def _in_containers(self, name: bytes, record: Record) -> Record:
         """Return `record` with a copy of its body in new containers."""
         containers = DiskContainers(self._disk, key_in(name)[0], self._number(), name, {})
-        return (*record[:COUNTS], record[COUNTS].on(containers))
+        return (*record[:COUNTS], bodies.spread(record[COUNTS], containers))
 
     def _reshape(self, name: bytes, record: Record) -> None:
         """Give the body of a written record the form that suits its size."""

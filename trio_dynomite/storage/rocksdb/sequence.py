@@ -7,6 +7,7 @@ adding at an end writes one key, an index is found directly, and an insertion mo
 """
 
 from collections.abc import Iterable, Iterator
+from operator import itemgetter
 
 from trio_dynomite.data.sequence import are_removed_singly
 from trio_dynomite.data.uses import Pop, Search, Span
@@ -124,8 +125,7 @@ class DiskSequence:
             self.pop()
 
     def __iter__(self) -> Iterator[bytes]:
-        for _, element in self._area.walk(self._key(self.head), self._key(self.tail)):
-            yield element
+        return map(itemgetter(1), self._area.walk(self._key(self.head), self._key(self.tail)))
 
     def __reversed__(self) -> Iterator[bytes]:
         for stop in range(self.tail, self.head, -_CHUNK):
@@ -148,9 +148,13 @@ class DiskSequence:
 
     def extend(self, elements: Iterable[bytes]) -> None:
         """Add elements at the end."""
-        for element in elements:
-            self._area.put(self._key(self.tail), element)
-            self.tail += 1
+        self.tail += self._put_from(self.tail, elements)
+
+    def _put_from(self, first: int, elements: Iterable[bytes]) -> int:
+        prefix = self._prefix
+        pairs = {prefix + at.to_bytes(8): element for at, element in enumerate(elements, first)}
+        self._area.put_all(pairs)
+        return len(pairs)
 
     def extendleft(self, elements: Iterable[bytes]) -> None:
         """Add elements at the beginning, one after the other."""
@@ -196,8 +200,7 @@ class DiskSequence:
 
     def _move(self, first: int, end: int, by: int) -> None:
         """Move the elements at some positions, and overwrite the target."""
-        for at, element in enumerate(self._between(first, end), first + by):
-            self._area.put(self._key(at), element)
+        self._put_from(first + by, self._between(first, end))
 
     def clear(self) -> None:
         """Remove all elements."""

@@ -11,6 +11,7 @@ Besides the records, the bodies, the journal, the tallies and the calendar, the 
     "M" → the data format and the partitioner
     "P" → the members of its cluster
     "U" → the keys of its uncommitted writes
+    "W", … → the deferred pages
 
 A start reads the journal, the tallies, the flush timestamps and the GC horizons, whatever the number of
 records. The data survives the end of the process in every case. `syncing.py` describes which writes survive a
@@ -54,7 +55,8 @@ from trio_dynomite.wording import quoted_text, reason_of
 
 _FLUSH_STAMPS, _HORIZONS, _DATABASES, ORIGIN, _HIDDEN = b"F", b"C", b"D", b"M", b"H"
 _METADATA = {Item.IDENTITY: b"I", Item.MEMBERS: b"P", Item.LIBRARIES: b"L", Item.UNCOMMITTED: b"U"}
-FORMAT = 4
+FORMAT = 5
+"""Without pages (`deferred.py`), it is format 4, and says so, so that 0.3.0 can still open it."""
 _LOOK_EVERY_S = 0.5
 _STALL_MAX_S = 0.01
 """For so long, RocksDB may delay a turn."""
@@ -155,6 +157,11 @@ class RocksStore(Store):
     def is_wary(self) -> bool:
         """As in `Store`."""
         return self._book.fetcher.wary > 0 or self.disk.has_long_order
+
+    @property
+    def is_slow(self) -> bool:
+        """As in `Store`."""
+        return self.is_congested or bool(self.disk.kept)
 
     def _used(self, names: list[bytes], uses: Uses) -> Used:
         """Return the uses of large bodies, once the records are here."""
@@ -317,12 +324,15 @@ class RocksStore(Store):
     def commit(self) -> None:
         """Write the changes of the turn in one batch, and begin to fetch what it lacked."""
         self._book.fetcher.end_turn()
+        self.disk.settles = bool(self.disk.deferred.used) and not self.is_congested
         self._commit()
         if self.disk.abandoned is not None:
             raise self.disk.abandoned
         if self._syncs_in_turn:
             self.sync_now()
         self._book.fetcher.send()
+        if self.disk.deferred.used and not (self.is_congested or self.disk.error) and self.fetcher.reader:
+            self.fetcher.reader.resume()  # another turn settles the next pages
         if self.disk.commits != self._looked_at:
             self._looked_at = self.disk.commits
             self.is_congested = self.is_congested or self.disk.stall_s() > _STALL_MAX_S
@@ -435,12 +445,16 @@ class RocksStore(Store):
         own = {
             "rocksdb_records_bytes": self._book.cache.used + self.disk.cells_bytes,
             "rocksdb_records_fetched": self.fetcher.fetched,
+            "rocksdb_deferred_bytes": self.disk.deferred.used,
         }
         return {**self.syncs.figures(self.disk.commits), **figures(self.disk), **own}
 
     def close(self) -> None:
         """Write everything and close the database."""
         self.fetcher.ranges.stop()
+        while self.disk.deferred.used and self.disk.error is None:
+            self.disk.settles = True
+            self._commit()
         self._journal.close()
         self._commit()
         self.disk.close()
@@ -488,25 +502,33 @@ def open_store(
         if _FULL in str(why):
             raise NoRoomError(f"{path} cannot be opened: {why}") from why
         raise ConfigError(path, (ConfigProblem("storage.path", f"cannot be opened: {why}"),)) from why
-    disk = Disk(opened, tuning)
+    try:
+        disk = Disk(opened, tuning)
+    except UnreadableError as why:
+        opened.database.close()
+        raise _damaged(path, why) from why
     _claim(disk, path, partitioner)
     try:
         kind = NativeRocksStore if has_core and not why_missing() else RocksStore
         return kind(slot_of, disk=disk, room=room, reserve=reserve, cache_bytes=cache_bytes)
     except Exception as why:
         disk.close()
-        problem = f"is damaged: {reason_of(why)}; move it away, and the node copies its data from the others"
-        raise ConfigError(path, (ConfigProblem("storage.path", problem),)) from why
+        raise _damaged(path, why) from why
+
+
+def _damaged(path: str, why: Exception) -> ConfigError:
+    problem = f"is damaged: {reason_of(why)}; move it away, and the node copies its data from the others"
+    return ConfigError(path, (ConfigProblem("storage.path", problem),))
 
 
 def _claim(disk: Disk, path: str, partitioner: str) -> None:
     """Check that the data has this format and `partitioner`. Older formats are upgraded.
 
     The third format lacks only packed bodies. Its number changes, so that older versions refuse the data."""
-    first, second, third, mine = (f"{number} {partitioner}".encode() for number in (1, 2, 3, FORMAT))
+    first, second, third, mine, paged = (f"{at} {partitioner}".encode() for at in range(1, FORMAT + 1))
     origin = disk.area(ORIGIN)
     theirs = origin.get(ORIGIN)
-    if theirs not in (None, first, second, third, mine):
+    if theirs not in (None, first, second, third, mine, paged):
         disk.close()
         problem = f"holds data of format and partitioner {quoted_text(theirs)}, not {quoted_text(mine)}"
         raise ConfigError(path, (ConfigProblem("storage.path", problem),))
@@ -514,6 +536,7 @@ def _claim(disk: Disk, path: str, partitioner: str) -> None:
         upgrade_first(disk)
     if theirs == second:
         upgrade_second(disk)
-    if theirs != mine:
+    disk.mark = lambda has_pages: {ORIGIN: paged if has_pages else mine}
+    if theirs not in (mine, paged):
         origin.put(ORIGIN, mine)
         disk.commit()

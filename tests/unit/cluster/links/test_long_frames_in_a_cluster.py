@@ -41,11 +41,13 @@ def taken(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     return kinds
 
 
-def started(*datacenters: list[int], repair_s: float = 0) -> Simulation:
+def started(*datacenters: list[int], repair_s: float = 0, on_disk: bool = False) -> Simulation:
     settings = layout(*datacenters, repair=Repair(interval=repair_s))
     simulation = Simulation(evolve(settings, timeouts=Timeouts(request=10.0)), seed=1)
     for node in simulation.nodes.values():
         node.has_core = True
+    if on_disk:
+        simulation.give_slow_disks()
     simulation.start()
     return simulation
 
@@ -86,6 +88,20 @@ def test_restored_and_copied_values_reach_all_datacenters_in_steps(
         assert taken == [kind] * 6
         assert_equal(simulation, b"k", kind)
         assert_equal(simulation, b"{k}2", kind)
+
+
+@pytest.mark.usefixtures("closed_slow_disks")
+@pytest.mark.parametrize("kind", KINDS)
+def test_replicas_on_disk_build_them_in_steps_too(taken: list[str], kind: str) -> None:
+    simulation = started([1, 1], on_disk=True)
+    copy = [b"COPY", b"k", b"{k}2", b"REPLACE"]
+
+    replies = sent(simulation, "d1r1n1", restore(b"k", kind), copy, restore(b"k", kind), copy)
+    simulation.run_for(10)
+
+    assert (replies, taken) == ([b"OK", 1] * 2, [kind] * 4)
+    assert_equal(simulation, b"k", kind)
+    assert_equal(simulation, b"{k}2", kind)
 
 
 def test_initial_sync_builds_large_collections_in_steps(

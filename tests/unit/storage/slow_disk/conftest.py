@@ -4,12 +4,14 @@ from collections.abc import Iterable, Iterator
 from typing import Any
 
 import pytest
+from attrs import evolve
 
 from tests.unit.storage.slow_disk.subject import READ_S
 from trio_dynomite.storage.rocksdb import sequence
 from trio_dynomite.storage.rocksdb.containers import BODIES
 from trio_dynomite.storage.rocksdb.disk import Area, Disk, Range
 from trio_dynomite.storage.rocksdb.fetching import Batch, Fetcher
+from trio_dynomite.storage.rocksdb.opening import Tuning
 from trio_dynomite.storage.rocksdb.records import RECORDS
 from trio_dynomite.storage.verify import Verifier
 from trio_dynomite.testing import slow_disk
@@ -25,6 +27,7 @@ def has_core(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) ->
     for name, value in {"_CACHES": [1 << 20], "_READS_S": [READ_S], "_AT_HAND": 0, "_FAILS": 0}.items():
         monkeypatch.setattr(slow_disk, name, value)
     monkeypatch.setattr(slow_disk, "_CONGESTS", 0)
+    monkeypatch.setattr(slow_disk, "_TUNING", evolve(slow_disk._TUNING, many=Tuning().many))
     return bool(request.param)
 
 
@@ -73,7 +76,7 @@ def unread(monkeypatch: pytest.MonkeyPatch) -> list[bytes]:
     read_ahead, pairs = Disk.read_ahead, Disk.pairs
 
     def note_ahead(disk: Disk, ranges: Iterable[Range], room: int) -> Iterator[None]:
-        for one in ranges:
+        for one in filter(None, ranges):
             yield from read_ahead(disk, [one], room)
             cached.update([(disk, key) for key, _ in pairs(disk, *one[:3], reverse=one.reverse)])
 
