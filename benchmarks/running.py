@@ -10,7 +10,18 @@ from importlib.util import find_spec
 from pathlib import Path
 
 import trio_dynomite
-from benchmarks import backups, datacenters, elements, failover, latency, recovery, servers, spanning, stored
+from benchmarks import (
+    backups,
+    datacenters,
+    elements,
+    failover,
+    large,
+    latency,
+    recovery,
+    servers,
+    spanning,
+    stored,
+)
 from benchmarks.measure import Plan
 from benchmarks.tables import Figures
 from trio_dynomite.native import why_missing
@@ -21,6 +32,7 @@ PARTS: Mapping[str, Callable[[Plan], Figures]] = {
     "memory": elements.measure,
     "storage": stored.measure_cpu,
     "disk": stored.measure_space,
+    "large": large.measure,
     "transactions": spanning.measure,
     "datacenters": datacenters.measure,
     "failover": failover.measure,
