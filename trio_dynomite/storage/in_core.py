@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any
 from attrs import define, field
 
 from trio_dynomite.data.built import Built
+from trio_dynomite.data.containers import MEMORY, Containers
 from trio_dynomite.data.effect import Flat
 from trio_dynomite.data.elements import ACTS, CELLS
 from trio_dynomite.data.record import STAMP, tombstone, with_body
@@ -95,9 +96,9 @@ class BodiesInCore(InCore):
         self.strings.merger, self._merge_other = self.merger, super()._apply
 
     @property
-    def containers(self) -> NativeBodies:
-        """As in `Store`."""
-        return self._bodies
+    def containers(self) -> Containers:
+        """As in `Store`. The lists and streams of a storage server note their changes in Python."""
+        return MEMORY if self.capabilities.is_remote else self._bodies
 
     def _apply(self, slot: int, kind: int, key: bytes, stamp: int, payload: Any, expires_ms: int) -> bool:
         if type(payload) is Built and kind in ACTS:

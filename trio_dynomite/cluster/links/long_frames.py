@@ -51,8 +51,7 @@ _short_values: Callable[[memoryview, int, int, int], tuple[int, int]] = compiled
 def reader_in_steps(store: Store) -> ReadInSteps | None:
     """Return what reads such frames for a store; None if it cannot take their bodies."""
     containers = store.containers
-    is_able = isinstance(containers, NativeBodies) and not store.capabilities.is_remote
-    return partial(_steps, containers) if is_able else None
+    return partial(_steps, containers) if isinstance(containers, NativeBodies) else None
 
 
 def _steps(containers: Any, body: memoryview) -> Steps[list[Any]] | None:
