@@ -141,6 +141,7 @@ class FrameQueue:
                     next(steps)
             except StopIteration as end:
                 frame.message = self.read(*end.value)
+                is_here = self._fetch(frame)
             else:
                 self.turn.soon(partial(self._decode, frame, steps))
                 return
@@ -149,7 +150,7 @@ class FrameQueue:
             self.on_mistake(mistake)
             return
         self.undecoded -= 1
-        if self._fetch(frame):
+        if is_here:
             self._arrived(frame)
 
     def stop(self) -> None:
