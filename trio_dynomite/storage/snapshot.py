@@ -121,6 +121,8 @@ class _Writer:
         """Yield the unsaved keys, again and again while that halves their number."""
         while keys := list(self.unsaved):
             for key in keys:
+                if len(self.unsaved) > len(keys) + _PAGE_RECORDS:  # they come faster than they are saved
+                    return
                 self.unsaved.discard(key)
                 slot, record = self._read(key)
                 if length_of(record) > A_STEP:

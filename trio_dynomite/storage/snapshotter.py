@@ -35,6 +35,8 @@ from trio_dynomite.storage.store import Store
 DAMAGED = "snapshot.damaged"
 _SLICE_MIN_S, _SLICE_MAX_S = 0.0005, 0.01
 """Within these, a slice is as long as the turn before it. So a snapshot keeps its share under any load."""
+_UNSAVED_A_SHARE, _SHARE_MAX = 20_000, 4
+"""For so many keys that were written meanwhile, a slice is once more as long, so that it catches up."""
 _WRITE_BYTES = 4 << 20
 _STAY_S = 0.04
 """A busy hub takes 20 ms or more whenever this task awaits. So it awaits rarely, and runs turns itself."""
@@ -141,7 +143,7 @@ class Snapshotter(Saver):
                     self._serve()
                 else:
                     await trio.to_thread.run_sync(file.write, b"".join(unwritten))
-                    unwritten, until_s = list[bytes](), time.perf_counter() + _STAY_S
+                    unwritten, until_s = list[bytes](), time.perf_counter() + _STAY_S * self._share**2
             await trio.to_thread.run_sync(file.write, b"".join(unwritten))
             await trio.to_thread.run_sync(file.finish)
             return file.size, state
@@ -174,7 +176,11 @@ class Snapshotter(Saver):
     def _serve(self) -> None:
         began_s = time.perf_counter()
         self.turn(lambda: None)
-        self._slice_s = min(max(time.perf_counter() - began_s, _SLICE_MIN_S), _SLICE_MAX_S)
+        self._slice_s = self._share * min(max(time.perf_counter() - began_s, _SLICE_MIN_S), _SLICE_MAX_S)
+
+    @property
+    def _share(self) -> float:
+        return min(1 + len(self.store.watched.unsaved or ()) / _UNSAVED_A_SHARE, _SHARE_MAX)
 
     def _slice(self, pieces: Iterator[bytes]) -> list[bytes]:
         began_s, made, size = time.perf_counter(), [], 0

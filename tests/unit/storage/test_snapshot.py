@@ -2,7 +2,7 @@
 
 import io
 from collections.abc import Callable
-from itertools import cycle, islice
+from itertools import count, cycle, islice
 from random import Random
 from typing import Any
 
@@ -128,6 +128,19 @@ def saved_while(store: Store, change: Callable[[int], object]) -> tuple[list[byt
             store.watched.unsaved.update(store.written or ())
             store.written = []
     return made, loaded(b"".join(made))[0]
+
+
+def test_a_snapshot_stops_chasing_keys_that_come_faster_than_it_saves_them() -> None:
+    store, numbers = MemoryStore(lambda key: 5), count(1)
+
+    def add(keys: int) -> None:
+        for number in islice(numbers, keys):
+            store.put(5, b"%d" % number, number << NODE_BITS, b"v", 0)
+
+    add(1000)
+    made, again = saved_while(store, lambda step: add(1000 if step <= 3 else 20))
+
+    assert (len(made) < 300, known(again)) == (True, known(store))
 
 
 def test_a_snapshot_includes_flushes_and_functions_from_while_it_is_written() -> None:
