@@ -7,7 +7,8 @@ acknowledged, the reply is made from the merged records. So a value that was rea
 later quorum read returns an older one. A record that storage has refused does not count for that quorum.
 
 Between replicas, a write on its way looks like a difference. Only the primary compares in the order of its
-writes. So if a large value differs within a datacenter, other replicas pass the read to the primary.
+writes. So if a large value differs within a datacenter, or is being built here, other replicas pass the
+read to the primary.
 """
 
 from __future__ import annotations
@@ -200,8 +201,9 @@ class Comparison:
 
     def _is_hard_to_repair(self) -> bool:
         """Whether a difference is better left to the primary. It would find a far one, too, but later."""
-        is_near = not all(map(self.comparing.uncommitted.roster.is_far, self.differing))
-        return is_near and max(map(self.comparing.replica.weight_of, self.keys)) > LARGE_BYTES
+        roster, weight_of = self.comparing.uncommitted.roster, self.comparing.replica.weight_of
+        is_near = not all(map(roster.is_far, self.differing))
+        return is_near and (roster.is_building or max(map(weight_of, self.keys)) > LARGE_BYTES)
 
     def leave_to_primary(self, primary: Peer) -> None:
         """Leave a difference to the primary. By default it is repaired here all the same."""

@@ -14,6 +14,7 @@ from trio_dynomite.config.settings import Repair, Timeouts
 from trio_dynomite.data.built import Built
 from trio_dynomite.model import Level
 from trio_dynomite.native import why_missing
+from trio_dynomite.testing.connection import Connection
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 
@@ -154,6 +155,23 @@ def test_writes_wait_while_a_replica_builds_a_large_value_but_heartbeats_do_not(
     assert replies == [b"OK", [], b"OK"]
     assert taken == ["list"], "anti-entropy has not fetched it, too"
     assert_equal(simulation, b"k", "list")
+
+
+def test_a_replica_that_builds_a_new_value_passes_quorum_reads_to_the_primary(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    simulation = started([1, 1])
+    primary, replica = roles(simulation)
+    blocks = slow_building(monkeypatch)
+    sent(simulation, primary, restore(b"k", "list"))
+
+    replies: list[Any] = []
+    Connection.open(simulation.nodes[replica], Level.DC_QUORUM).send([[b"EXISTS", b"k"]], [replies.append])
+    simulation.run_for(0.2)
+    blocks.clear()
+    simulation.run_for(0.5)
+
+    assert (replies, simulation.nodes[replica].coordinator.counters.read_repairs) == ([1], 0)
 
 
 def test_acknowledged_writes_that_have_arrived_outlast_their_connection(
