@@ -388,8 +388,10 @@ class SetView(CellsView):
 
     def random(self, count: int, *, distinct: bool) -> list[bytes]:
         """Members by chance."""
-        drawn = self._body.random(count, self._ks.rng.randrange, distinct=distinct)
-        return [member for member, _ in drawn]
+        body, draw = self._body, self._ks.rng.randrange
+        if count < body.live and body.lists_to_draw(count):  # their cells would double the time
+            return drawn_from([*body.elements()], count, draw, distinct=distinct)
+        return [member for member, _ in body.random(count, draw, distinct=distinct)]
 
     def scan(self, cursor: int, count: int) -> tuple[int, list[bytes]]:
         """Members from a cursor on."""

@@ -144,7 +144,7 @@ class Deferred:
 
     def to_write(self, *, settles: bool) -> tuple[Changes, bool]:
         """Return the keys that end a batch, and whether any page is left after it."""
-        self._settling = min(max(self.many // 256, 1), len(self._pages)) if settles else 0
+        self._settling = min(max(self.many // 512, 1), len(self._pages)) if settles else 0
         changes = {PAGES + first: page for first, page in self._unwritten.items()}
         for index in range(len(self._pages) - self._settling, len(self._pages)):
             changes |= self._page(index)
