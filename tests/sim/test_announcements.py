@@ -141,6 +141,48 @@ def test_jobs_that_are_stored_and_pushed_in_turns_take_two_round_trips(
     assert (found, replies[:-1:2], replies[-1]) == ([1], [1] * 20, jobs[1:])
 
 
+SHAPES = [
+    "RPUSH QUEUE JOB; LTRIM QUEUE -99 -1",
+    "RPUSH QUEUE JOB; LLEN QUEUE",
+    "ZADD due 1 JOB; RPUSH QUEUE JOB",
+    "RPUSH QUEUE JOB; PUBLISH news JOB",
+    "RPUSH QUEUE JOB; RPUSH other JOB",
+]
+
+
+def many_jobs(cluster: SimCluster, shape: str) -> tuple[list[str], str, list[str]]:
+    jobs, queue = [cluster.key_of(SLOW, f"job{at}:") for at in range(60)], cluster.key_of(THIRD, "queue")
+    turns = [f"HSET JOB f v; {shape}".replace("JOB", job).replace("QUEUE", queue) for job in jobs]
+    return jobs, queue, "; ".join(turns).split("; ")
+
+
+@pytest.mark.parametrize("shape", SHAPES)
+def test_a_long_pipeline_of_jobs_takes_no_round_trip_for_each(cluster: SimCluster, shape: str) -> None:
+    jobs, queue, requests = many_jobs(cluster, shape)
+    cluster.delay(HERE, SLOW, 0.02, is_one_way=True)
+
+    replies = cluster.connect(HERE, QUORUM).send(*requests)
+    cluster.wait(20 * 0.02)
+
+    assert (replies[::3], replies[1::3] if shape[0] == "R" else replies[2::3]) == ([1] * 60, [*range(1, 61)])
+    assert cluster.ask(THIRD, f"LRANGE {queue} 0 -1", level=QUORUM) == jobs
+
+
+@pytest.mark.parametrize("after_s", [0.05, 0.1, 0.15, 0.2])
+def test_no_job_of_a_long_pipeline_is_announced_without_its_data(cluster: SimCluster, after_s: float) -> None:
+    jobs, queue, requests = many_jobs(cluster, SHAPES[2])
+    cluster.delay(HERE, SLOW, 0.02, is_one_way=True)
+
+    replies = cluster.connect(HERE, QUORUM).send(*requests)
+    cluster.wait(after_s)
+    cluster.kill(SLOW)
+    cluster.wait(8)
+
+    assert words_of(replies) == [""] * len(requests)
+    assert cluster.ask(THIRD, f"LRANGE {queue} 0 -1", level=QUORUM) == jobs
+    assert cluster.ask(THIRD, f"EXISTS {' '.join(jobs)}", level=QUORUM) == 60
+
+
 def test_scripts_that_push_to_declared_keys_of_one_primary_share_a_round_trip(
     native_cluster: SimCluster,
 ) -> None:

@@ -109,6 +109,7 @@ cdef class Client:
     cdef Buffer start  # the beginning of its next request
     cdef size_t wanted  # the size from which that may be complete
     cdef bytes rest  # what it has sent behind the requests that the core has taken
+    cdef int waits  # how often the requests of one read have waited for a push
     cdef readonly bint is_declined  # `rest` begins with a request that the core cannot run
     cdef readonly bint is_held  # its connection was not read while the core had work
     cdef bint is_waiting  # `rest` waits for storage

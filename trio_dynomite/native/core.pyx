@@ -44,6 +44,7 @@ cdef enum:  # beside `clients.Wait`
 cdef enum:
     DC_QUORUM = 1
     UNKNOWN_BYTES = 1 << 12  # the size that is assumed for a reply that is not made yet
+    WAITS_MAX = 4  # of one read's requests for their pushes
     AHEAD = 64  # requests whose records are fetched together
     PUSHED_BYTES = 1 << 16  # more unsent messages are left to Python, which limits them
     GROUP_BYTES = 4 * LONG_BYTES  # with more replies, the reads of a group go on one by one, within their limits
@@ -307,6 +308,8 @@ cdef class Core:
             client.division.kinds |= self.unanswered
             if not client.division.missing:
                 self._complete(client)
+        if need != LATER:
+            client.waits = 0
         return self._keep(client, at, wanted, need) if at < self.end else 0
 
     cdef int _keep_time(self, int64_t now_ns) except -1:
@@ -409,9 +412,11 @@ cdef class Core:
         if client.division is not None and len(client.division.lists) > PARTS_MAX - 2:
             return LATER
         if client.division is not None and client.division.held_kind:
-            return self._need_behind_held(client, replica_set, request)
+            return _unless_often(client, request, self._need_behind_held(client, replica_set, request))
         if self.unanswered and command.writes and self._announces_too_early(replica_set):
-            return HELD if self._may_hold(client, request) and self._writes_after(request) else LATER
+            if self._may_hold(client, request) and self._writes_after(request):
+                return HELD
+            return _unless_often(client, request, LATER)
         if replica_set is self.placer.several:
             return self._need_of_pieces(client, request) if command.many else DECLINED
         return self._need_on(client, replica_set, request)
@@ -907,6 +912,15 @@ cdef inline bint _is_here(Core core, Request* request, int slot, int at) except 
         return entry != NULL
     body = (<tuple>core.keyspace.table.record(entry))[4]
     return is_native(body) or not (_uses_elements(core, request) and is_on_disk(body))
+
+
+cdef int _unless_often(Client client, Request* request, int need) noexcept:
+    """Leave a pipeline that waits for push after push to Python, which may run it as a transaction."""
+    cdef Command command = <Command>request.command
+    if need != LATER or command.runs_script or command.form != REGULAR or client.write_level != DC_QUORUM:
+        return need
+    client.waits += 1
+    return LATER if client.waits < WAITS_MAX else DECLINED
 
 
 cdef inline bint _uses_elements(Core core, Request* request) except -1:

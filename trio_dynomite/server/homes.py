@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from itertools import takewhile
 from typing import TYPE_CHECKING
 
 from attrs import define, field
 
 from trio_dynomite.commands.spec import CommandSpec, Routing
-from trio_dynomite.coordinator.homes import pipelines
+from trio_dynomite.coordinator.requests import pipelines
 from trio_dynomite.coordinator.requests.internal_commands import RUNS_SCRIPTS, TRANSACTION, may_change
 from trio_dynomite.data.databases import name_of
 from trio_dynomite.errors import CommandError
@@ -94,9 +93,7 @@ class Homeward:
         except CommandError:
             return self.routing.local
 
-    def together(
-        self, session: Paced, commands: list[list[bytes]], may_run: Callable[[CommandSpec, list[bytes]], bool]
-    ) -> list[pipelines.Request]:
+    def together(self, session: Paced, commands: list[list[bytes]]) -> list[pipelines.Request]:
         """Return the first commands of a pipeline, if they should travel as one transaction."""
 
         def far_home(name: bytes) -> str:
@@ -105,9 +102,8 @@ class Homeward:
 
         home, requests = pipelines.of_one_home(commands, session.database, far_home)
         are_reads_far = bool(session.read_level or session.written_abroad)
-        if not (pipelines.would_wait(requests, are_reads_far=are_reads_far) and self.routing.reaches(home)):
-            return []
-        return [*takewhile(lambda request: may_run(*request), requests)]
+        is_worth = pipelines.would_wait(requests, are_reads_far=are_reads_far) and self.routing.reaches(home)
+        return requests if is_worth else []
 
     # A client's own writes
 

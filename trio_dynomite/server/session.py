@@ -10,6 +10,7 @@ import re
 from collections import Counter
 from collections.abc import Callable
 from functools import partial
+from itertools import takewhile
 from time import perf_counter
 from typing import TYPE_CHECKING
 
@@ -19,8 +20,8 @@ from trio_dynomite.commands.spec import CommandSpec, Gather, Routing
 from trio_dynomite.commands.table import QUICK, find, lookup
 from trio_dynomite.coordinator.forwarding.parts import keys_here
 from trio_dynomite.coordinator.forwarding.pipeline import divide
-from trio_dynomite.coordinator.homes import pipelines
 from trio_dynomite.coordinator.replication.wait import Unconfirmed
+from trio_dynomite.coordinator.requests import pipelines
 from trio_dynomite.coordinator.requests.announcements import refusal_after
 from trio_dynomite.coordinator.requests.internal_commands import RUNS_SCRIPTS, uses_of
 from trio_dynomite.data.databases import MARK, name_of, prefix_of
@@ -123,6 +124,8 @@ class Session(Paced):
     """It takes this node for one shard, so it is shown only this node's share of the keys (`shares.py`)."""
     skipping: Skipping | None = field(default=None, init=False)
     """Set in the mode SKIPPING."""
+    _has_waited: bool = field(default=False, init=False)
+    """Whether its delayed commands begin with a push or message that waits for earlier writes."""
     _has_failure: bool = field(default=False, init=False)
     """Whether an error of the cluster is among the immediate replies that are not sent yet."""
 
@@ -329,7 +332,8 @@ class Session(Paced):
     def _run(self, commands: list[list[bytes]]) -> None:
         self.last_active_s = self.server.coordinator.turn.mono_s  # they may have been delayed
         goes_together = len(commands) > 1
-        if goes_together and self.server.homes.concern(self) and self._run_as_one(commands):
+        has_waited, self._has_waited = self._has_waited, False
+        if goes_together and (has_waited or self.server.homes.concern(self)) and self._run_as_one(commands):
             return
         while commands and (commands := self._run_each(commands, goes_together)):
             rest = commands[self._run_together(commands) :]
@@ -337,11 +341,16 @@ class Session(Paced):
             goes_together, commands = len(rest) < len(commands), rest
 
     def _run_as_one(self, commands: list[list[bytes]]) -> bool:
-        """Send the first commands to their home as a transaction, if that saves round trips."""
+        """Send the first commands as a transaction, if that saves round trips."""
         server = self.server
         if self.modes & ~GATED or server.modes & MONITORED or self.is_late or self.lanes.is_watching:
             return False
-        requests = server.homes.together(self, commands, self._may_run_now)
+        if server.homes.concern(self):
+            requests = server.homes.together(self, commands)
+        else:  # at DC_ONE, a write must not depend on a majority
+            may_lock = server.coordinator.router.locks and self.write_level is Level.DC_QUORUM
+            requests = pipelines.of_many_jobs(commands) if may_lock else []
+        requests = [*takewhile(lambda request: self._may_run_now(*request), requests)]
         if not requests or self is server.functions.late:
             return False
         if self._queue:
@@ -622,6 +631,7 @@ class Session(Paced):
         if locks and not locks.spanning.may_follow(self.lanes, find(args)):
             return lambda: self.lanes.joints
         if self.unanswered.kinds and self._queue and self._announces_too_early(args):
+            self._has_waited = True
             return lambda: self._queue
         if self.lanes or self.pending_reads or (self._queue and self.is_fetched_for):
             spec = find(args)

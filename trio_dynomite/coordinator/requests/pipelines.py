@@ -1,42 +1,60 @@
-"""Pipelines for another datacenter: which commands travel as one transaction.
+"""Which commands of a pipeline travel as one transaction, because they would wait for each other.
 
 To stay in order, a write waits for its connection's earlier reads, a push for earlier writes, and everything
-for a script. Each such wait would take a round trip, and a client that shares one connection would get a few
-dozen replies a second. A transaction keeps the order at the home.
+for a script. Each such wait would take a round trip. With a home in another datacenter, a client that shares
+one connection would get a few dozen replies a second. A transaction keeps the order without waits. Within a
+datacenter, it is worth its locks only if very many pushes or messages would wait.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from itertools import takewhile
 
 from trio_dynomite.commands.spec import CommandSpec, Routing
 from trio_dynomite.commands.table import find
+from trio_dynomite.coordinator.requests.announcements import depends
+from trio_dynomite.coordinator.requests.internal_commands import RUNS_SCRIPTS
 from trio_dynomite.data.databases import name_of
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import is_error
 
 Request = tuple[CommandSpec, list[bytes]]
 _COMMANDS_MAX, _BYTES_MAX = 500, 1 << 20
+_WAITS_MIN = 16
+"""So many round trips take longer than a cross-shard transaction."""
+_HERE = "here"
 _PUBLISHING = ("publish", "spublish")
 _ABORTED = b"EXECABORT Transaction discarded because of: "
 
 
 def of_one_home(
-    commands: list[list[bytes]], database: int, far_home: Callable[[bytes], str]
+    commands: list[list[bytes]], database: int, far_home: Callable[[bytes], str], home: str = ""
 ) -> tuple[str, list[Request]]:
     """Return a home, and the first commands whose keys have it. `far_home` is "" for a local key."""
-    requests, home, size = list[Request](), "", 0
+    requests, size = list[Request](), 0
     for args in commands[:_COMMANDS_MAX]:
         spec, size = find(args), size + sum(map(len, args))
         if spec is None or not spec.takes(len(args)) or size > _BYTES_MAX:
             break
-        if not (requests and spec.name in _PUBLISHING):
+        if not (home and spec.name in _PUBLISHING):
             homes = {far_home(name_of(database, key)) for key in _keys(spec, args)}
             home = home or min(homes, default="")
             if not home or homes != {home}:
                 break
         requests.append((spec, args))
     return home, requests
+
+
+def of_many_jobs(commands: list[list[bytes]]) -> list[Request]:
+    """Return the commands before the first script, if very many of them would wait to announce a write."""
+    _, leading = of_one_home(commands, 0, lambda name: _HERE, _HERE)
+    requests, waits, kinds = [*takewhile(lambda one: one[0].name not in RUNS_SCRIPTS, leading)], 0, 0
+    for spec, _ in requests:
+        if depends(spec.announces, kinds):
+            waits, kinds = waits + 1, 0
+        kinds |= spec.write_kind
+    return requests if waits >= _WAITS_MIN else []
 
 
 def _keys(spec: CommandSpec, args: list[bytes]) -> list[bytes]:
