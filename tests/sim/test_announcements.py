@@ -183,6 +183,20 @@ def test_no_job_of_a_long_pipeline_is_announced_without_its_data(cluster: SimClu
     assert cluster.ask(THIRD, f"EXISTS {' '.join(jobs)}", level=QUORUM) == 60
 
 
+def test_a_long_pipeline_still_reads_and_deletes_on_full_nodes(cluster: SimCluster) -> None:
+    jobs = [f"job{at}" for at in range(40)]
+    cluster.ask_each(HERE, [f"HSET {job} f v" for job in [*jobs, *range(50)]])
+    for node in (HERE, SLOW, THIRD):
+        cluster.ask(node, "CONFIG SET maxmemory 1")
+    cluster.wait(1)
+
+    replies = cluster.connect(HERE, QUORUM).pipeline(
+        *[one for job in jobs for one in (f"DEL {job}", f"ZADD due 1 {job}", f"RPUSH done {job}", "HGET 7 f")]
+    )
+
+    assert (replies[::4], words_of(replies[2::4]), replies[3::4]) == ([1] * 40, ["OOM"] * 40, ["v"] * 40)
+
+
 def test_scripts_that_push_to_declared_keys_of_one_primary_share_a_round_trip(
     native_cluster: SimCluster,
 ) -> None:

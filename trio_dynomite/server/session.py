@@ -30,7 +30,7 @@ from trio_dynomite.errors import CommandError, ProtocolError, TooMuchInputError,
 from trio_dynomite.model import Level
 from trio_dynomite.protocol import replies
 from trio_dynomite.protocol.foreign import ForeignProtocolError
-from trio_dynomite.protocol.replies import is_failure
+from trio_dynomite.protocol.replies import is_error, is_failure
 from trio_dynomite.protocol.requests import Limits, RequestReader
 from trio_dynomite.server import (
     current_functions,
@@ -70,6 +70,7 @@ _CHANGED = RUNS_SCRIPTS | {"copy", "move"}
 """Commands that other nodes are given in another form, in whatever database."""
 _CORE_MODES = GATED | MULTI | SUBSCRIBED | TRACKING
 """The modes that the native core knows (`native/modes.pxi`)."""
+_FULL_S = 5.0
 _HALF_CLOSE_S = 0.25
 """A client that closes later than this after a blocking command has given up, and must take nothing."""
 _SHORT = 32
@@ -124,6 +125,8 @@ class Session(Paced):
     """It takes this node for one shard, so it is shown only this node's share of the keys (`shares.py`)."""
     skipping: Skipping | None = field(default=None, init=False)
     """Set in the mode SKIPPING."""
+    _is_full_until_s: float = field(default=0.0, init=False)
+    """Until then, none of its pipelines runs as a transaction, since one was refused for lack of room."""
     _has_waited: bool = field(default=False, init=False)
     """Whether its delayed commands begin with a push or message that waits for earlier writes."""
     _has_failure: bool = field(default=False, init=False)
@@ -345,6 +348,8 @@ class Session(Paced):
         server = self.server
         if self.modes & ~GATED or server.modes & MONITORED or self.is_late or self.lanes.is_watching:
             return False
+        if server.coordinator.turn.mono_s < self._is_full_until_s:
+            return False
         if server.homes.concern(self):
             requests = server.homes.together(self, commands)
         else:  # at DC_ONE, a write must not depend on a majority
@@ -358,15 +363,19 @@ class Session(Paced):
             return True
 
         def done(reply: bytes) -> None:
-            place.done(pipelines.replies_of(reply, len(requests)))
+            replies = pipelines.replies_of(reply, len(requests))
+            if is_error(reply) and replies.startswith(b"-OOM "):  # singly, reads and deletions still run
+                self._is_full_until_s = server.coordinator.turn.mono_s + _FULL_S
+                self._backlog, replies, place.requests, place.specs = commands, b"", 0, ()
+            place.done(replies)
 
         self.last_command = requests[-1][0].name
         reply = intercept(self, partial(transaction.run, self, requests, []), done)
         place = self.stall()
         place.requests, place.specs = len(requests), [spec for spec, _ in requests]
+        self._put_off(commands[len(requests) :])
         if reply is not None:
             done(reply)
-        self._put_off(commands[len(requests) :])
         return True
 
     def _may_run_now(self, spec: CommandSpec, args: list[bytes]) -> bool:
