@@ -143,7 +143,7 @@ class Snapshotter(Saver):
                     self._serve()
                 else:
                     await trio.to_thread.run_sync(file.write, b"".join(unwritten))
-                    unwritten, until_s = list[bytes](), time.perf_counter() + _STAY_S * self._share**2
+                    unwritten, until_s = list[bytes](), time.perf_counter() + _STAY_S * self._share
             await trio.to_thread.run_sync(file.write, b"".join(unwritten))
             await trio.to_thread.run_sync(file.finish)
             return file.size, state

@@ -6,7 +6,6 @@ module's value is in the header itself. Changes to the groups of a stream are wr
 (`groups.py`). A header begins with a number if its elements are long (`DiskContainers.small_at`).
 """
 
-from collections import Counter
 from collections.abc import Iterable, Mapping
 from typing import Any
 
@@ -130,7 +129,6 @@ def used_of(large: Mapping[bytes, Any], uses: Uses) -> list[tuple[Any, Use]]:
     """Return the uses of these bodies in containers, in terms of their elements."""
     least: dict[Every, int]
     uses, least = list(uses), {}
-    sharers = Counter([use for _, use in uses if type(use) is Every])
     for key, use in uses:
         if type(use) is Every:
             least[use] = min(least.get(use, ALL), _members(large.get(key)))
@@ -144,7 +142,7 @@ def used_of(large: Mapping[bytes, Any], uses: Uses) -> list[tuple[Any, Use]]:
             used.append((body, AtOnce(Ids(0, ID_MAX, len(body) - use.length))))
         elif isinstance(use, Every):
             is_read = _members(body) <= least[use] * _LOOKUP_ELEMENTS
-            parts = _parts_of(body, is_looked_up=sharers[use] > 1)
+            parts = _parts_of(body, is_looked_up=sum([other is use for _, other in uses]) > 1)
             used += [(body, AtOnce(part)) for part in parts] if is_read else [(body, Guess([]))]
         elif not isinstance(use, Undelivered):
             used.append((body, use))
@@ -158,9 +156,9 @@ def _parts_of(body: Any, *, is_looked_up: bool) -> list[Use]:
     """Return what `Every` reads of a body. A sorted set is walked by its scores."""
     if body.kind == SORTED_SET:
         return [Span(0, -1), Places(0, ALL)] if is_looked_up else [Span(0, -1)]
-    return [
-        Span(0, -1) if body.kind == LIST else Ids(0, ID_MAX, ALL) if body.kind == _STREAM else Places(0, ALL)
-    ]
+    if body.kind == _STREAM:
+        return [Ids(0, ID_MAX, ALL)]
+    return [Span(0, -1) if body.kind == LIST else Places(0, ALL)]
 
 
 def _members(body: Any) -> int:

@@ -1,6 +1,6 @@
 """Read in many turns what a command needs of a large body at once (`uses.AtOnce`), and keep it (`kept.py`).
 
-The command then takes about as long as it would in memory. Without this, it reads within its turn.
+The command then waits for no disk, and for no call of RocksDB. Without this, it reads within its turn.
 """
 
 from collections.abc import Iterator
