@@ -16,6 +16,8 @@ FOLDER = Path(__file__).with_name("released")
 ENGINES = ("memory", "rocksdb", "redis")
 LATER = tuple([f"rocksdb-{number}" for number in range(4, FORMAT + 1)])
 """The formats since then."""
+PAGED = [b"%d" % number for number in range(4000)]
+"""The members of the set `paged`, which the formats from 5 on have in deferred pages."""
 _LATE_S = 4_102_444_800
 """The first second of the year 2100."""
 
@@ -89,6 +91,8 @@ def main(released: str = "") -> None:
             with cluster:
                 assert ("trio_dynomite_core" in node.info("server")) != bool(released), "this is other code"
                 _write(node)
+                if not released:
+                    node.command("SADD", "paged", *PAGED)
                 if engine.startswith("rocksdb"):
                     node.kill()  # so that there is a log to be read
                 else:
