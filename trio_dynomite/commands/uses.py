@@ -192,7 +192,7 @@ _BY_NAMES: dict[str, UsesOf] = {
     "zpopmin": _at_once(_ends(is_lowest=True), removes=True),
     "zpopmax": _at_once(_ends(is_lowest=False), removes=True),
     "zmpop": _at_once(lambda args: _zmpop(args, 1), removes=True),
-    "sort sort_ro copy move \0move rename renamenx": lambda args: _union(args[1:2]),
+    "sort sort_ro copy move rename renamenx": lambda args: _union(args[1:2]),
     "sunion": lambda args: _union(args[1:]),
     "sunionstore": lambda args: _union(args[2:]),
     "sinter": lambda args: _intersection(args[1:]),
