@@ -62,6 +62,9 @@ class Narrow:
     def get(self, entry_id: int) -> Any:
         return self.inner.get(entry_id)
 
+    def items(self) -> Iterator[tuple[int, Any]]:
+        return iter(self.inner.items())
+
     def peekitem(self, index: int) -> Any:
         assert index in (0, -1)
         return self.inner.peekitem(index)
