@@ -8,7 +8,8 @@ KEYS = [f"key:{number}" for number in range(100)]
 
 def write(cluster: SimCluster, times: int = 1) -> None:
     for name, keys in zip(KEEPERS, (KEYS[::2], KEYS[1::2]), strict=True):
-        writes = [one for key in keys for one in (f"INCR {key}", f"RPUSH list:{key} x")]
+        # In turns, they would run as a transaction, whose locks become hints, too.
+        writes = [f"INCR {key}" for key in keys] + [f"RPUSH list:{key} x" for key in keys]
         assert set(map(type, cluster.connect(name).pipeline(*writes * times))) == {int}
 
 
