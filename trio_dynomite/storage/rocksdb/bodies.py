@@ -128,9 +128,12 @@ def spread(body: Any, containers: DiskContainers) -> Any:
 def used_of(large: Mapping[bytes, Any], uses: Uses) -> list[tuple[Any, Use]]:
     """Return the uses of these bodies in containers, in terms of their elements."""
     least: dict[Every, int]
-    uses, least = list(uses), {}
+    shared: set[Every]
+    uses, least, shared = list(uses), {}, set()
     for key, use in uses:
         if type(use) is Every:
+            if use in least:
+                shared.add(use)
             least[use] = min(least.get(use, ALL), _members(large.get(key)))
     used: list[tuple[Any, Use]] = []
     for key, use in uses:
@@ -142,7 +145,7 @@ def used_of(large: Mapping[bytes, Any], uses: Uses) -> list[tuple[Any, Use]]:
             used.append((body, AtOnce(Ids(0, ID_MAX, len(body) - use.length))))
         elif isinstance(use, Every):
             is_read = _members(body) <= least[use] * _LOOKUP_ELEMENTS
-            parts = _parts_of(body, is_looked_up=sum([other is use for _, other in uses]) > 1)
+            parts = _parts_of(body, is_looked_up=use in shared)
             used += [(body, AtOnce(part)) for part in parts] if is_read else [(body, Guess([]))]
         elif not isinstance(use, Undelivered):
             used.append((body, use))
