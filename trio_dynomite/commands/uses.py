@@ -10,6 +10,7 @@ from trio_dynomite.commands.lists.moves import mpop_arguments
 from trio_dynomite.commands.lists.search import lpos_options
 from trio_dynomite.commands.numeric import integer_argument
 from trio_dynomite.commands.scan_options import cursor_argument, scan_options
+from trio_dynomite.commands.sets.intsets import INTSET_MAX
 from trio_dynomite.commands.sorted_sets.pops import zmpop_arguments
 from trio_dynomite.commands.sorted_sets.ranges import score_range, use_of
 from trio_dynomite.commands.streams import read_options
@@ -65,6 +66,12 @@ def _each(use: Use, start: int = 1, stop: int | None = None) -> UsesOf:
 
 def _scan(bare: bytes) -> UsesOf:
     return lambda args: [(args[1], Places(cursor_argument(args[2]), scan_options(args, bare).count))]
+
+
+def _sscan(args: list[bytes]) -> Uses:
+    """The first page may be a whole set of integers."""
+    cursor, count = cursor_argument(args[2]), scan_options(args).count
+    return [(args[1], Places(cursor, count if cursor else max(count, INTSET_MAX)))]
 
 
 def _members(by: bytes = b"", *, reverse: bool | None = None) -> UsesOf:
@@ -216,7 +223,7 @@ _BY_NAMES: dict[str, UsesOf] = {
 }
 _WALKS_BY_NAMES: dict[str, UsesOf] = {
     "hscan": _scan(b"NOVALUES"),
-    "sscan": _scan(b""),
+    "sscan": _sscan,
     "zscan": _scan(b"NOSCORES"),
     "hgetall hkeys hvals smembers": _each(_WHOLE),
     "dump": lambda args: [(args[1], part) for part in (_WHOLE, Span(0, -1), Ids(0, ID_MAX, ALL))],

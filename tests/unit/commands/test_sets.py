@@ -3,7 +3,9 @@
 import pytest
 
 from tests.keyspace import Events, Run
+from trio_dynomite.commands.scan_options import page
 from trio_dynomite.commands.sets.algebra import sintercard
+from trio_dynomite.protocol.replies import bulk_array
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.views import SetView
 
@@ -119,3 +121,30 @@ def test_intersection_iterates_the_smallest_set_up_to_the_limit(
     asked.clear()
     assert sintercard(ks, [b"SINTERCARD", b"2", b"big", b"small", b"LIMIT", b"3"]) == b":3\r\n"
     assert len(asked) == 3
+
+
+ASCENDING = [b"%d" % number for number in (-(2**63), *range(-5, 505), 2**63 - 1)]
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        *("SMEMBERS key", "SINTER key key", "SUNION key none", "SDIFF key none", "SPOP key 512"),
+        *("SRANDMEMBER key 600", "SORT key BY nosort", "SORT_RO key BY nosort DESC"),
+    ],
+)
+def test_small_set_of_integers_is_listed_in_ascending_order(run: Run, line: str) -> None:
+    run("SADD key", *ASCENDING[::-1])
+    assert run(line) == bulk_array(ASCENDING)
+
+
+def test_small_set_of_integers_is_scanned_in_one_page(run: Run) -> None:
+    run("SADD key", *ASCENDING)
+    assert run("SSCAN key 0 COUNT 1") == page(0, ASCENDING)
+    assert run("SSCAN key 0 MATCH -[12]") == page(0, [b"-2", b"-1"])
+
+
+@pytest.mark.parametrize("other", [b"600 601", b"007", b"+1", b"1_0", b"%d" % 2**63, b"x"])
+def test_set_that_is_no_intset_is_scanned_in_pages(run: Run, other: bytes) -> None:
+    run("SADD key", *ASCENDING[1:], *other.split())
+    assert not run("SSCAN key 0").startswith(b"*2\r\n$1\r\n0\r\n")

@@ -1,4 +1,4 @@
-"""What the oracle cannot show of SORT: events, deadlines, keys, and what transactions see of sets."""
+"""What the oracle cannot show of SORT: events, deadlines, keys, and the order of sets."""
 
 import pytest
 
@@ -41,9 +41,10 @@ def test_sort_by_a_pattern_without_a_star_keeps_the_order(
     assert run(f"SORT {key} BY nosort {words}") == bulks(*expected)
 
 
-def test_sort_by_nosort_in_a_transaction_returns_a_set_sorted(ks: StoreKeyspace, run: Run) -> None:
-    ks.may_block = False
-    assert run("SORT set BY nosort") == bulks(b"1", b"2", b"3")
+def test_sort_by_nosort_stores_a_set_in_the_order_of_its_bytes(run: Run) -> None:
+    run("SADD set 10")
+    run("SORT set BY nosort STORE copy")
+    assert run("LRANGE copy 0 -1") == bulks(b"1", b"10", b"2", b"3")
 
 
 def test_sort_by_and_get_read_other_keys(ks: StoreKeyspace, run: Run) -> None:

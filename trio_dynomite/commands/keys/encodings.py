@@ -11,13 +11,13 @@ from collections.abc import Iterable
 
 from trio_dynomite.commands.keyspace import Hash, Keyspace, List, Set, SortedSet
 from trio_dynomite.commands.numeric import parse_int64
+from trio_dynomite.commands.sets.intsets import is_intset
 
 _ELEMENT_MAX = 64
 """Bytes of an element in a listpack (`hash-max-listpack-value` and similar), except in lists."""
 _HASH_MAX = 512
 _SET_MAX = 128
 _SORTED_SET_MAX = 128
-_INTEGERS_MAX = 512
 _LIST_BYTES_MAX = 8192
 _LISTPACK_FRAME = 7
 """Bytes of a listpack without elements."""
@@ -62,10 +62,9 @@ def _of_hash(pairs: Hash) -> bytes:
 
 
 def _of_set(members: Set) -> bytes:
-    size = len(members)
-    if size <= _INTEGERS_MAX and all(parse_int64(member) is not None for member in members):
+    if is_intset(members):
         return b"intset"
-    return b"listpack" if size <= _SET_MAX and _are_short(members) else b"hashtable"
+    return b"listpack" if len(members) <= _SET_MAX and _are_short(members) else b"hashtable"
 
 
 def _of_sorted_set(members: SortedSet) -> bytes:

@@ -10,6 +10,7 @@ from collections.abc import Callable
 
 from trio_dynomite.commands.keys.sort_options import SortOptions, patterns, sort_options
 from trio_dynomite.commands.keyspace import Keyspace
+from trio_dynomite.commands.sets.intsets import is_intset
 from trio_dynomite.commands.sorted_sets.scores import score_argument
 from trio_dynomite.data.databases import key_of, name_of, split
 from trio_dynomite.data.uses import Uses
@@ -68,11 +69,17 @@ def _chosen(ks: Keyspace, key: bytes, options: SortOptions) -> list[bytes]:
     elements = _elements(ks, key, kind)
     if not options.keeps_order:
         elements = _ordered(ks, key, elements, options)
-    elif options.store is not None or not ks.may_block:
-        # Results that are stored or given to a script must not depend on how a node orders a set.
+    elif options.store is None and not _is_in_script(ks) and is_intset(elements):
+        elements.sort(key=int)
+    else:
+        # As in Valkey for STORE and scripts. The result must not depend on how a node orders a set.
         elements.sort(reverse=options.descending)
     first, end = options.bounds(len(elements))
     return elements[first:end]
+
+
+def _is_in_script(ks: Keyspace) -> bool:
+    return ks.scripts is not None and ks.scripts.is_running
 
 
 def _slice(ks: Keyspace, key: bytes, kind: str | None, options: SortOptions) -> list[bytes]:

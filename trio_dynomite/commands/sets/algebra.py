@@ -11,6 +11,7 @@ from itertools import islice
 from trio_dynomite.commands.keyspace import Keyspace, Set
 from trio_dynomite.commands.numeric import parse_int64
 from trio_dynomite.commands.refusals import SYNTAX
+from trio_dynomite.commands.sets.intsets import listed
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import ZERO, bulk, integer, set_of
 
@@ -101,7 +102,7 @@ def _left(views: list[Set]) -> Iterable[bytes]:
 
 
 def _reply(ks: Keyspace, members: Iterable[bytes]) -> bytes:
-    return set_of([bulk(member) for member in members], ks.resp)
+    return set_of([bulk(member) for member in listed([*members])], ks.resp)
 
 
 def _store(

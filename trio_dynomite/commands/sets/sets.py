@@ -1,10 +1,11 @@
 """The commands on one set (https://valkey.io/commands/#set), and SMOVE."""
 
-from trio_dynomite.commands.keyspace import Keyspace, removed
+from trio_dynomite.commands.keyspace import Keyspace, Set, removed
 from trio_dynomite.commands.long_replies import LONG, long_array
 from trio_dynomite.commands.numeric import count_argument, draws_argument
 from trio_dynomite.commands.refusals import SYNTAX
 from trio_dynomite.commands.scan_options import EMPTY_PAGE, cursor_argument, page, scan_options
+from trio_dynomite.commands.sets.intsets import is_intset, listed
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import (
     EMPTY_ARRAY,
@@ -41,7 +42,7 @@ def smembers(ks: Keyspace, args: list[bytes]) -> bytes:
     view = ks.set_at(args[1])
     if len(view) > LONG:
         return long_array(ks, view.pages, bulks, mark=b"~" if ks.resp == 3 else b"*")
-    return set_of([bulk(member) for member in view], ks.resp)
+    return set_of([bulk(member) for member in listed([*view])], ks.resp)
 
 
 def sismember(ks: Keyspace, args: list[bytes]) -> bytes:
@@ -90,12 +91,18 @@ def spop(ks: Keyspace, args: list[bytes]) -> bytes:
 
 def _pop(ks: Keyspace, key: bytes, count: int) -> list[bytes]:
     view = ks.set_at(key)
-    members = view.random(count, distinct=True)
+    members = _distinct(view, count)
     if members:
         view.take_out(members)
         if ks.wants_events:
             removed(ks, "spop", key)
     return members
+
+
+def _distinct(view: Set, count: int) -> list[bytes]:
+    """Draw different members. If these are all, they are listed as by SMEMBERS."""
+    members = view.random(count, distinct=True)
+    return listed(members) if count > 1 and count >= len(view) else members
 
 
 def srandmember(ks: Keyspace, args: list[bytes]) -> bytes:
@@ -107,15 +114,20 @@ def srandmember(ks: Keyspace, args: list[bytes]) -> bytes:
         raise CommandError(SYNTAX)
     count = draws_argument(args[2])
     view = ks.set_at(args[1])
-    return bulk_array(view.random(abs(count), distinct=count > 0)) if count else EMPTY_ARRAY
+    if not count:
+        return EMPTY_ARRAY
+    return bulk_array(_distinct(view, count) if count > 0 else view.random(-count, distinct=False))
 
 
 def sscan(ks: Keyspace, args: list[bytes]) -> bytes:
-    """SSCAN key cursor [MATCH pattern] [COUNT count]."""
+    """SSCAN key cursor [MATCH pattern] [COUNT count]. A small set of integers is one page."""
     cursor = cursor_argument(args[2])
     view = ks.set_at(args[1])
     if not len(view):
         return EMPTY_PAGE
     options = scan_options(args)
-    cursor, members = view.scan(cursor, options.count)
+    if cursor == 0 and is_intset(view):
+        members = sorted(view, key=int)
+    else:
+        cursor, members = view.scan(cursor, options.count)
     return page(cursor, [member for member in members if options.picks(member)])
