@@ -58,6 +58,10 @@ class Outbox:
     _queued_pushes: int = field(default=0, init=False)
     """Bytes of messages in the queue, until it is empty again."""
 
+    def has_places(self) -> bool:
+        """Whether anything is in the queue."""
+        return bool(self._queue)
+
     def has_replies(self, *, is_blocked: bool) -> bool:
         """Whether replies may have been made, and not sent. A place may wait for the rest of its replies.
 

@@ -13,6 +13,7 @@ from attrs import define, field
 from trio_dynomite.errors import UnreadableError
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.pipe import Lost
+from trio_dynomite.server.backlog import Backlog, Condition
 from trio_dynomite.server.outbox import Outbox, Place
 
 if TYPE_CHECKING:
@@ -80,15 +81,9 @@ class Paced(Outbox):
     """Those datacenters, until WAIT has confirmed the writes."""
     input: Input | None = field(default=None, init=False)
     """Its socket, if it has one."""
-    _backlog: list[Any] = field(factory=list, init=False)
-    """Commands that wait."""
-    backlog_bytes: int = field(default=0, init=False)
-    """About how many bytes were read and are not run yet."""
+    _backlog: Backlog = field(factory=Backlog, init=False)
     _last_words: bytes | None = field(default=None, init=False)
     """The error that ends the session after all earlier replies."""
-    _is_put_off: bool = field(default=False, init=False)
-    _waits_for: Callable[[], object] | None = field(default=None, init=False)
-    """Delayed commands wait while this returns something true."""
     _waits_for_store: bool = field(default=False, init=False)
     _stall: Place | None = field(default=None, init=False)
     """Nothing more is run until this has its reply."""
@@ -121,14 +116,19 @@ class Paced(Outbox):
     @property
     def _is_busy(self) -> bool:
         """Whether Python has requests of it, or must see the next ones."""
-        is_waiting = self._queue or self._is_put_off or self.pending_reads or self.lanes.are_busy
+        is_waiting = self._queue or self._backlog.is_put_off or self.pending_reads or self.lanes.are_busy
         return bool(is_waiting or self._last_words is not None or self.is_closing)
 
     @property
     def is_blocked(self) -> bool:
         """Whether its command blocks, or CLIENT PAUSE holds it back."""
-        blocked = bool(self._queue) and self._queue[-1].is_blocked and self._is_put_off
+        blocked = bool(self._queue) and self._queue[-1].is_blocked and self._backlog.is_put_off
         return blocked or self in self.server.pause.held
+
+    @property
+    def is_idle(self) -> bool:
+        """Whether it has answered all that it has read."""
+        return not (self._is_busy or (self.client is not None and self.client.has_work()))
 
     @property
     def is_in_core(self) -> bool:
@@ -150,14 +150,14 @@ class Paced(Outbox):
 
     def finish_transaction(self, data: bytes) -> bytes:
         """Run the rest of a transaction that Python has begun. Return the other bytes, unless they wait."""
-        end = 0 if self._is_put_off else self.end_of_transaction(data)
+        end = 0 if self._backlog.is_put_off else self.end_of_transaction(data)
         if self.client is None or not 0 < end < len(data):
             return data
         self._streams = True
         self.parse(data[:end])
         if self.is_closing or self._last_words is not None:
             return b""
-        if not self._is_put_off:
+        if not self._backlog.is_put_off:
             return data[end:]
         self._keeps_back = True
         self.client.keep_back(data[end:])
@@ -176,46 +176,45 @@ class Paced(Outbox):
         raise NotImplementedError
 
     def _run(self, commands: list[Any]) -> None:
-        """Run commands in their order, as far as they may."""
+        """Run commands from the backlog in their order, and `put_off` those that are left."""
         raise NotImplementedError
 
     def _needs_of(self, commands: list[Any]) -> tuple[list[bytes], Uses, bool]:
         """Return the records and elements that these commands need on this node, and whether any writes."""
         raise NotImplementedError
 
-    def _run_fetched(self, commands: list[Any]) -> None:
-        """Run commands, some at a time, when the disk has delivered their records, and storage keeps up."""
+    def _run_backlog(self) -> None:
+        """Run commands until they must wait. With a disk, some at a time, when it has delivered their records
+        and keeps up."""
         self.unanswered.replica_set = None  # these do not travel with the earlier ones
         store = self.server.coordinator.store
-        if not (store.capabilities.is_on_disk or store.is_congested):
-            self._run(commands)
-            return
-        for at in range(0, len(commands), _AHEAD):
-            names, uses, writes = self._needs_of(some := commands[at : at + _AHEAD])
-            if store.capabilities.is_remote:
-                names = []  # each request waits for its own
-            may_write = not writes or store.when_writable(self._stored)
-            if not (may_write and store.when_here(names, self._stored, uses)):
-                self._waits_for_store = True
-                self._put_off(commands[at:], lambda: self._waits_for_store)
-                return
-            self._run(some)
+        most = _AHEAD if store.capabilities.is_on_disk or store.is_congested else None
+        while commands := self._backlog.take(most):
             if self.is_closing:
-                return
-            if self._is_put_off:
-                if rest := commands[at + _AHEAD :]:
-                    self._put_off(self._backlog + rest, self._waits_for)
-                return
+                self._backlog.drop()
+            elif most is None or self._is_fetched(commands):
+                self._run(commands)
+            else:
+                self._waits_for_store = True
+                self.put_off(len(commands), lambda: self._waits_for_store)
+        if self._streams and not self._backlog.is_put_off:
+            # The core takes a client only if Python has nothing of it, which a steady load would prevent.
+            self._streams = False
+            if self._queue:
+                self.put_off(0, self.has_places)
+
+    def _is_fetched(self, commands: list[Any]) -> bool:
+        """Whether storage is ready for these commands. If not, it calls `_stored` later."""
+        store = self.server.coordinator.store
+        names, uses, writes = self._needs_of(commands)
+        if store.capabilities.is_remote:
+            names = []  # each request waits for its own
+        may_write = not writes or store.when_writable(self._stored)
+        return may_write and store.when_here(names, self._stored, uses)
 
     def _stored(self) -> None:
         self._waits_for_store = False
-        try:
-            self.go_on()
-        except Exception as error:
-            self.pipe.close("internal error")  # later replies would be taken for the missing ones
-            if not isinstance(error, UnreadableError):
-                raise
-            self.server.coordinator.store.health.on_unreadable(error)
+        self.go_on()
 
     def _forget(self) -> None:
         """Clean up after the end of the connection."""
@@ -224,23 +223,16 @@ class Paced(Outbox):
     def _run_or_wait(self, commands: list[Any], size: int) -> None:
         """Run parsed commands, or queue them behind others."""
         self._streams |= size >= STREAM_BYTES and self.client is not None
-        if not self._is_put_off:
-            self._run_fetched(commands)
-            self._end_piece()
-            return
-        self._backlog += commands
-        self.backlog_bytes += size
-        if self.backlog_bytes > BACKLOG_BYTES or not self._may_wait_long:
+        self._backlog.add(commands, size)
+        if not self._backlog.is_put_off:
+            self._run_backlog()
+        elif self._backlog.size > BACKLOG_BYTES or not self._may_wait_long:
             self.pipe.hold(True)
 
-    def _end_piece(self) -> None:
-        """Read no more of a stream of requests until these have their replies.
-
-        The core takes a client only if Python has nothing of it, which a steady load would prevent."""
-        if self._streams and not self._is_put_off:
-            self._streams = False
-            if self._queue and not self.is_closing:
-                self._put_off([], lambda: self._queue)
+    @property
+    def backlog_bytes(self) -> int:
+        """About how many bytes were read and are not run yet."""
+        return self._backlog.size
 
     @property
     def _may_wait_long(self) -> bool:
@@ -248,15 +240,15 @@ class Paced(Outbox):
         is_endless = self._endless is not None and self._endless.reply is None
         return is_endless or self.server.pause.is_on or self.server.coordinator.blocking.has(self)
 
-    def _put_off(self, commands: list[Any], waits_for: Callable[[], object] | None = None) -> None:
-        """Delay these commands. Until they run, read nothing more, or little if that may take long."""
+    def put_off(self, left: int, waits_for: Condition | None = None) -> None:
+        """Delay the last `left` of the commands that `_run` was given, and all later ones.
+
+        Until they run, read nothing more, or little if that may take long."""
         stall, self._stall = self._stall, None
-        if stall is not None:
-            waits_for = lambda: stall.reply is None  # noqa: E731 - a condition, not a function of its own
-        self._backlog, self.backlog_bytes = commands, 0
-        self._is_put_off = True
-        self._waits_for = waits_for
-        if (stall is None or commands) and not self._may_wait_long:
+        if self.is_closing:
+            return
+        self._backlog.put_off(left, waits_for if stall is None else lambda: stall.reply is None)
+        if (stall is None or self._backlog) and not self._may_wait_long:
             self.pipe.hold(True)
         self.server.coordinator.turn.soon(self.go_on)
 
@@ -264,18 +256,19 @@ class Paced(Outbox):
         """Run the delayed commands if nothing prevents it any more."""
         is_full = len(self._queue) > QUEUE_MAX or self.pipe.unsent > self.server.settings.limits.client_output
         is_full |= bool(self._queue) and self.server.coordinator.load.is_high
-        waits = self._waits_for is not None and self._waits_for()
-        if not self._is_put_off or self.is_closing or is_full or waits:
+        if self.is_closing or is_full or not self._backlog.resume():
             return
-        commands, self._backlog = self._backlog, []
-        self._is_put_off = False
-        self._waits_for = None
         self.pipe.hold(False)
-        if commands:
-            self._run_fetched(commands)
-        self._end_piece()
+        try:
+            self._run_backlog()
+        except Exception as error:
+            self.pipe.close("internal error")  # later replies would be taken for the missing ones
+            if not isinstance(error, UnreadableError):
+                raise
+            self.server.coordinator.store.health.on_unreadable(error)
+            return
         self._end_in_error()
-        if self._keeps_back and not self._is_put_off and self.client is not None:
+        if self._keeps_back and not self._backlog.is_put_off and self.client is not None:
             self._keeps_back = False
             self.client.go_on()
 
@@ -309,26 +302,25 @@ class Paced(Outbox):
         super().drain()
         if self.is_closing:
             self.end()
-        elif self._is_put_off:
+        elif self._backlog.is_put_off:
             self.go_on()
         if self.server.native is not None and self.client is not None and not self._queue:
             self.server.native.offer(self, self.client)
 
     def _end_in_error(self) -> None:
         """End the session after a protocol error: earlier requests are answered first."""
-        if self._is_put_off or self._last_words is None:
+        if self._backlog.is_put_off or self._last_words is None:
             return
         if self._queue:
             self._queue.append(Place(self, self._last_words))
         else:
             self.pipe.write(self._last_words)
-        self._last_words = None
         self.end()
 
     def end(self) -> None:
         """Close the connection once all replies have come and are sent; run nothing more."""
-        self.is_closing = True
-        self._backlog.clear()
+        self.is_closing, self._last_words = True, None
+        self._backlog.drop()
         if self._queue:
             self.pipe.hold(True)
         else:
@@ -337,7 +329,6 @@ class Paced(Outbox):
     def hang_up(self) -> None:
         """Close the connection behind the replies that were sent. All others are dropped."""
         self._queue.clear()
-        self._last_words = None
         if self.client is not None:
             self.client.close()
         self.end()
@@ -373,8 +364,8 @@ class Paced(Outbox):
         self.server.abandoned.pop(self, None)
         self.is_closing = True
         self._queue.clear()
-        self._backlog.clear()
-        self._stall = self._waits_for = None
+        self._backlog.drop()
+        self._stall = None
         if self.client is not None:
             self.client.close()
         self.server.clients.pop(self.id, None)

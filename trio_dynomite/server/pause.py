@@ -60,7 +60,11 @@ class Pause:
 
     def holds(self, session: Session, spec: CommandSpec, args: list[bytes]) -> bool:
         """Whether `session` must wait before it runs a command."""
-        if not self.is_on or not (self.is_for_all or self._session_may_write(session, spec, args)):
+        return self.is_on and self.holds_any(session, may_write=self._session_may_write(session, spec, args))
+
+    def holds_any(self, session: Paced, *, may_write: bool) -> bool:
+        """The same for a request of any protocol. If so, the end of this pause wakes the session."""
+        if not (self.is_on and (self.is_for_all or may_write)):
             return False
         self.held[session] = None
         return True

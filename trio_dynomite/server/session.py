@@ -10,7 +10,6 @@ import re
 from collections import Counter
 from collections.abc import Callable
 from functools import partial
-from itertools import takewhile
 from time import perf_counter
 from typing import TYPE_CHECKING
 
@@ -21,7 +20,6 @@ from trio_dynomite.commands.table import QUICK, find, lookup
 from trio_dynomite.coordinator.forwarding.parts import keys_here
 from trio_dynomite.coordinator.forwarding.pipeline import divide
 from trio_dynomite.coordinator.replication.wait import Unconfirmed
-from trio_dynomite.coordinator.requests import pipelines
 from trio_dynomite.coordinator.requests.announcements import refusal_after
 from trio_dynomite.coordinator.requests.internal_commands import RUNS_SCRIPTS, uses_of
 from trio_dynomite.data.databases import MARK, name_of, prefix_of
@@ -30,18 +28,9 @@ from trio_dynomite.errors import CommandError, ProtocolError, TooMuchInputError,
 from trio_dynomite.model import Level
 from trio_dynomite.protocol import replies
 from trio_dynomite.protocol.foreign import ForeignProtocolError
-from trio_dynomite.protocol.replies import is_error, is_failure
+from trio_dynomite.protocol.replies import is_failure
 from trio_dynomite.protocol.requests import Limits, RequestReader
-from trio_dynomite.server import (
-    current_functions,
-    failures,
-    guards,
-    libraries,
-    peer_users,
-    permission,
-    transaction,
-)
-from trio_dynomite.server.deferred import intercept
+from trio_dynomite.server import current_functions, failures, guards, libraries, peer_users, permission
 from trio_dynomite.server.lua import for_nodes
 from trio_dynomite.server.modes import (
     GATED,
@@ -55,6 +44,7 @@ from trio_dynomite.server.modes import (
 )
 from trio_dynomite.server.outbox import Place
 from trio_dynomite.server.paced import QUEUE_MAX, TURN_BYTES, Paced
+from trio_dynomite.server.pipelines import Hindrance, run_as_one
 from trio_dynomite.server.pubsub import NONE, Subscriptions
 from trio_dynomite.server.skipping import Skipping
 from trio_dynomite.server.tracking import Tracking
@@ -70,7 +60,6 @@ _CHANGED = RUNS_SCRIPTS | {"copy", "move"}
 """Commands that other nodes are given in another form, in whatever database."""
 _CORE_MODES = GATED | MULTI | SUBSCRIBED | TRACKING
 """The modes that the native core knows (`native/modes.pxi`)."""
-_FULL_S = 5.0
 _HALF_CLOSE_S = 0.25
 """A client that closes later than this after a blocking command has given up, and must take nothing."""
 _SHORT = 32
@@ -125,10 +114,8 @@ class Session(Paced):
     """It takes this node for one shard, so it is shown only this node's share of the keys (`shares.py`)."""
     skipping: Skipping | None = field(default=None, init=False)
     """Set in the mode SKIPPING."""
-    _is_full_until_s: float = field(default=0.0, init=False)
-    """Until then, none of its pipelines runs as a transaction, since one was refused for lack of room."""
-    _has_waited: bool = field(default=False, init=False)
-    """Whether its delayed commands begin with a push or message that waits for earlier writes."""
+    hindrance: Hindrance | None = field(default=None, init=False)
+    """It decides whether its delayed commands run as a transaction."""
     _has_failure: bool = field(default=False, init=False)
     """Whether an error of the cluster is among the immediate replies that are not sent yet."""
 
@@ -201,7 +188,7 @@ class Session(Paced):
             return True
         is_in_core = self.client is not None and self.client.has_input()
         has_bytes = is_in_core or self.reader.is_within or (self.input is not None and self.input.marked > 0)
-        specs = filter(None, map(find, rest or self._backlog))
+        specs = filter(None, map(find, [*(rest or ()), *self._backlog]))
         return can_write and (has_bytes or any(spec.write for spec in specs))
 
     def describe(self, client: Client) -> None:
@@ -322,6 +309,8 @@ class Session(Paced):
         self.last_active_s = self.server.coordinator.turn.mono_s
         self.commands += len(commands)
         self.server.statistics.commands += len(commands)
+        if not self._backlog.is_put_off:
+            self.hindrance = None
         self._run_or_wait(commands, size)
 
     def _needs_of(self, commands: list[list[bytes]]) -> tuple[list[bytes], Uses, bool]:
@@ -335,53 +324,16 @@ class Session(Paced):
     def _run(self, commands: list[list[bytes]]) -> None:
         self.last_active_s = self.server.coordinator.turn.mono_s  # they may have been delayed
         goes_together = len(commands) > 1
-        has_waited, self._has_waited = self._has_waited, False
-        if goes_together and (has_waited or self.server.homes.concern(self)) and self._run_as_one(commands):
+        if (
+            goes_together
+            and (self.hindrance or self.server.homes.concern(self))
+            and run_as_one(self, commands)
+        ):
             return
         while commands and (commands := self._run_each(commands, goes_together)):
             rest = commands[self._run_together(commands) :]
             # What may not go together now goes one by one.
             goes_together, commands = len(rest) < len(commands), rest
-
-    def _run_as_one(self, commands: list[list[bytes]]) -> bool:
-        """Send the first commands as a transaction, if that saves round trips."""
-        server = self.server
-        if self.modes & ~GATED or server.modes & MONITORED or self.is_late or self.lanes.is_watching:
-            return False
-        if server.coordinator.turn.mono_s < self._is_full_until_s:
-            return False
-        if server.homes.concern(self):
-            requests = server.homes.together(self, commands)
-        else:  # at DC_ONE, a write must not depend on a majority
-            may_lock = server.coordinator.router.locks and self.write_level is Level.DC_QUORUM
-            requests = pipelines.of_many_jobs(commands) if may_lock else []
-        requests = [*takewhile(lambda request: self._may_run_now(*request), requests)]
-        if not requests or self is server.functions.late:
-            return False
-        if self._queue:
-            self._put_off(commands, lambda: self._queue)
-            return True
-
-        def done(reply: bytes) -> None:
-            replies = pipelines.replies_of(reply, len(requests))
-            if is_error(reply) and replies.startswith(b"-OOM "):  # singly, reads and deletions still run
-                self._is_full_until_s = server.coordinator.turn.mono_s + _FULL_S
-                self._backlog, replies, place.requests, place.specs = commands, b"", 0, ()
-            place.done(replies)
-
-        self.last_command = requests[-1][0].name
-        reply = intercept(self, partial(transaction.run, self, requests, []), done)
-        place = self.stall()
-        place.requests, place.specs = len(requests), [spec for spec, _ in requests]
-        self._put_off(commands[len(requests) :])
-        if reply is not None:
-            done(reply)
-        return True
-
-    def _may_run_now(self, spec: CommandSpec, args: list[bytes]) -> bool:
-        if self.modes & GATED and self.server.gate(self, spec, args) is not None:
-            return False
-        return bool(self._queue) or self._must_wait_for(args) is None
 
     def _run_each(self, commands: list[list[bytes]], goes_together: bool) -> list[list[bytes]]:
         """Run commands; those from the first on that might go to another node together, if that is wanted."""
@@ -417,8 +369,8 @@ class Session(Paced):
                 if last is not None:
                     counts[last.name] = counts.get(last.name, 0) + number - since
                     last = None
-                if (waits_for := self._must_wait_for(args)) is not None:
-                    self._put_off(commands[number:], waits_for)
+                if (waits_for := self.must_wait_for(args)) is not None:
+                    self.put_off(len(commands) - number, waits_for)
                     break
                 reply = self.run(args)
                 is_special, first_renamed = self._is_special, self._first_renamed
@@ -427,7 +379,7 @@ class Session(Paced):
                     self.unanswered.add(last.write_kind, replica_set)
                     self._follow_write(last.write_kind, None)
                 if self._stall is not None or len(queue) > QUEUE_MAX or coordinator.load.is_high:
-                    self._put_off(commands[number + 1 :])
+                    self.put_off(len(commands) - number - 1)
                     break
                 continue
             if queue:
@@ -437,7 +389,7 @@ class Session(Paced):
             if len(reply) > _SHORT:
                 self._note_long_reply(reply, last)
                 if (size_out := size_out + len(reply)) > TURN_BYTES:
-                    self._put_off(commands[number + 1 :])
+                    self.put_off(len(commands) - number - 1)
                     break
             if self.is_closing:
                 break
@@ -503,7 +455,7 @@ class Session(Paced):
             self._queue[-1].requests, self._queue[-1].specs = len(specs), specs
             self.server.statistics.tallies.ran_together(counts, perf_counter() - started)
         if specs and (len(self._queue) > QUEUE_MAX or self.server.coordinator.load.is_high):
-            self._put_off(commands[len(specs) :])
+            self.put_off(len(commands) - len(specs))
             return len(commands)
         return len(specs)
 
@@ -625,7 +577,7 @@ class Session(Paced):
             return b""
         return reply
 
-    def _must_wait_for(self, args: list[bytes]) -> Callable[[], object] | None:
+    def must_wait_for(self, args: list[bytes]) -> Callable[[], object] | None:
         """What must be answered before this command, so that replies are as if commands ran in order."""
         pause = self.server.pause
         if pause.is_on:
@@ -640,8 +592,8 @@ class Session(Paced):
         if locks and not locks.spanning.may_follow(self.lanes, find(args)):
             return lambda: self.lanes.joints
         if self.unanswered.kinds and self._queue and self._announces_too_early(args):
-            self._has_waited = True
-            return lambda: self._queue
+            self.hindrance = self.hindrance or Hindrance.EARLIER_WRITES
+            return self.has_places
         if self.lanes or self.pending_reads or (self._queue and self.is_fetched_for):
             spec = find(args)
             if spec is None:

@@ -466,6 +466,16 @@ class TestPace:
         redis(alone, "CLIENT", "UNPAUSE")
         assert alone.settle() == b"STORED\r\nVALUE k 0 1\r\nx\r\nEND\r\n"
 
+    def test_a_write_is_answered_after_two_pauses_in_a_row(self, alone: Alone) -> None:
+        root = alone.subject.client()
+        root("CLIENT", "PAUSE", "1000", "WRITE")
+        assert alone.say(b"delete k\r\n") == b""
+        alone.subject.server.pause.end()
+        alone.subject.server.pause.begin(1, is_for_all=False)
+        assert alone.settle() == b""
+        root("CLIENT", "UNPAUSE")
+        assert alone.settle() == b"NOT_FOUND\r\n"
+
 
 class TestWhatAdministratorsSee:
     def test_commandstats_counts_memcached_commands(self, alone: Alone) -> None:

@@ -156,6 +156,13 @@ class TestTheEnd:
         assert stage.is_ending()
         assert stage.subject.coordinator.keyspace.get(ours) is None
 
+    def test_no_protocol_error_follows_the_reply_to_a_quit_that_has_waited(self, stage: Stage) -> None:
+        stage.raw(b"BLPOP %b 0\r\nQUIT\r\n*x\r\n" % stage.key_led_by("n1"))
+        stage.session.server.coordinator.blocking.unblock(stage.session, as_error=False)
+
+        assert stage.turn() == b"*-1\r\n+OK\r\n"
+        assert stage.is_ending()
+
     def test_replies_that_come_after_the_client_left_go_nowhere(self, stage: Stage) -> None:
         theirs = stage.key_led_by("n2")
         stage.say(("SET", theirs, "v"), PING)

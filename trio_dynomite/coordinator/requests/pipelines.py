@@ -8,7 +8,7 @@ datacenter, it is worth its locks only if very many pushes or messages would wai
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from itertools import takewhile
 
 from trio_dynomite.commands.spec import CommandSpec, Routing
@@ -23,20 +23,28 @@ Request = tuple[CommandSpec, list[bytes]]
 _COMMANDS_MAX, _BYTES_MAX = 500, 1 << 20
 _WAITS_MIN = 16
 """So many round trips take longer than a cross-shard transaction."""
-_HERE = "here"
 _PUBLISHING = ("publish", "spublish")
 _ABORTED = b"EXECABORT Transaction discarded because of: "
 
 
-def of_one_home(
-    commands: list[list[bytes]], database: int, far_home: Callable[[bytes], str], home: str = ""
-) -> tuple[str, list[Request]]:
-    """Return a home, and the first commands whose keys have it. `far_home` is "" for a local key."""
-    requests, size = list[Request](), 0
+def _leading(commands: list[list[bytes]]) -> Iterator[Request]:
+    """Yield the first commands, as far as they fit into a transaction and would do the same there."""
+    size = 0
     for args in commands[:_COMMANDS_MAX]:
         spec, size = find(args), size + sum(map(len, args))
         if spec is None or not spec.takes(len(args)) or size > _BYTES_MAX:
-            break
+            return
+        if not (spec.name in _PUBLISHING or _keys(spec, args)):
+            return
+        yield spec, args
+
+
+def of_one_home(
+    commands: list[list[bytes]], database: int, far_home: Callable[[bytes], str]
+) -> tuple[str, list[Request]]:
+    """Return a home, and the first commands whose keys have it. `far_home` is "" for a local key."""
+    home, requests = "", list[Request]()
+    for spec, args in _leading(commands):
         if not (home and spec.name in _PUBLISHING):
             homes = {far_home(name_of(database, key)) for key in _keys(spec, args)}
             home = home or min(homes, default="")
@@ -48,8 +56,8 @@ def of_one_home(
 
 def of_many_jobs(commands: list[list[bytes]]) -> list[Request]:
     """Return the commands before the first script, if very many of them would wait to announce a write."""
-    _, leading = of_one_home(commands, 0, lambda name: _HERE, _HERE)
-    requests, waits, kinds = [*takewhile(lambda one: one[0].name not in RUNS_SCRIPTS, leading)], 0, 0
+    requests = [*takewhile(lambda one: one[0].name not in RUNS_SCRIPTS, _leading(commands))]
+    waits = kinds = 0
     for spec, _ in requests:
         if depends(spec.announces, kinds):
             waits, kinds = waits + 1, 0
@@ -72,7 +80,7 @@ def would_wait(requests: Sequence[Request], *, are_reads_far: bool) -> bool:
     has_read, kinds = False, 0
     for spec, _ in requests if len(requests) > 1 else ():
         is_far = spec.write or are_reads_far or bool(kinds)
-        if (spec.write and has_read) or (spec.announces and kinds & ~spec.announces):
+        if (spec.write and has_read) or depends(spec.announces, kinds):
             return True
         if is_far and not (spec.has_one_key or spec.name in _PUBLISHING):
             return True

@@ -150,13 +150,13 @@ class PassthroughSession(Session):
     def hears_at_once(self, group: Group) -> bool:
         """Whether the client waits only for `group`, which then leaves the queue."""
         queue = self._queue
-        if len(queue) != 1 or self._is_put_off or self.is_closing or queue[0] is not group:
+        if len(queue) != 1 or self._backlog.is_put_off or self.is_closing or queue[0] is not group:
             return False
         queue.popleft()
         return True
 
     def _run_all(self, commands: list[list[bytes]], size: int) -> None:
-        if len(commands) > 1 or self._is_put_off or not self._passes_alone(commands[0]):
+        if len(commands) > 1 or self._backlog.is_put_off or not self._passes_alone(commands[0]):
             Session._run_all(self, commands, size)
 
     def _passes_alone(self, args: list[bytes]) -> bool:
@@ -197,7 +197,7 @@ class PassthroughSession(Session):
         if count < len(commands):
             Session._run(self, commands[count:])
         elif len(self._queue) > QUEUE_MAX or self.server.coordinator.load.is_high:
-            self._put_off([])
+            self.put_off(0)
 
     @property
     def _may_pass(self) -> bool:

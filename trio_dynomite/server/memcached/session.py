@@ -99,7 +99,7 @@ class MemcachedSession(Paced):
         size, started = 0, perf_counter()
         for number, request in enumerate(commands):
             if (waits_for := self._must_wait_for(request)) is not None:
-                self._put_off(commands[number:], waits_for)
+                self.put_off(len(commands) - number, waits_for)
                 break
             verb = request.verb
             if verb in requests.ANSWERS:
@@ -107,7 +107,7 @@ class MemcachedSession(Paced):
             reply = service.watched(self, request, self._answer) if watch else self._answer(request)
             if reply is None:
                 if self._stall is not None or len(queue) > QUEUE_MAX or coordinator.load.is_high:
-                    self._put_off(commands[number + 1 :])
+                    self.put_off(len(commands) - number - 1)
                     break
                 continue
             self.server.statistics.tallies.answered(reply)
@@ -118,7 +118,7 @@ class MemcachedSession(Paced):
                 out.append(reply)
             size += len(reply)
             if size > TURN_BYTES:
-                self._put_off(commands[number + 1 :])
+                self.put_off(len(commands) - number - 1)
                 break
             if self.is_closing:
                 break
@@ -179,9 +179,8 @@ class MemcachedSession(Paced):
         """Return what must be answered before this request, so that replies are as if requests ran in
         order."""
         pause = self.server.pause
-        if pause.is_on and (pause.is_for_all or requests.writes(request)):
-            pause.held[self] = None
-            return lambda: pause.is_on
+        if pause.is_on and pause.holds_any(self, may_write=requests.writes(request)):
+            return lambda: pause.holds_any(self, may_write=requests.writes(request))
         homes = self.server.homes
         if homes.may_hold and (
             move := homes.hold(self, [name_of(0, key) for key in requests.keys_of(request)])
