@@ -634,6 +634,8 @@ class Verdict(Fields):
     """The node has made or accepted these writes."""
     has_acknowledged: bool = False
     """The last frame that the node has acknowledged to their author ends with these writes."""
+    terms: list[Any] | None = None
+    """The last writes that the node knows of there (`Terms.written`). Version 0.4.0 sends none."""
 
     @property
     def is_overruled(self) -> bool:

@@ -1,11 +1,12 @@
 """The rules of `UncommittedTails` and `UncommittedWrites` in states that only a hook can bring about."""
 
+from collections.abc import Callable
 from functools import partial
 from typing import Any
 
 import pytest
 
-from tests.unit.simulated.accounts import ONE, ROLLED_BACK, TRANSFER, overruled, started
+from tests.unit.simulated.accounts import ONE, ROLLED_BACK, TRANSFER, Cluster, overruled, started
 from trio_dynomite.cluster.links.broadcast import Reply
 from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.coordinator.replication.tail import UncommittedTail
@@ -14,6 +15,7 @@ from trio_dynomite.data.stamp import COUNTER_BITS
 from trio_dynomite.protocol.calls import KeepWrites
 from trio_dynomite.storage.remote.batched import BatchedStore
 from trio_dynomite.testing import slow_disk
+from trio_dynomite.testing.contents import contents, record_on
 from trio_dynomite.testing.simulation import Simulation
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("few_slots")]
@@ -274,3 +276,76 @@ def test_write_that_only_a_minority_has_accepted_late_is_rolled_back(monkeypatch
     assert cluster.ask(second, "INCR {t}a") == b":101\r\n"
     cluster.heal()
     assert (cluster.held("a"), cluster.logged("doubt.withdrawn")) == ([b"101"], 1)
+
+
+def run_until(cluster: Cluster, is_reached: Callable[[], object]) -> None:
+    assert cluster.simulation.timeline.run_while(lambda: not is_reached(), 3.0)
+
+
+def mend(cluster: Cluster, *cuts: tuple[str, str]) -> None:
+    cluster.simulation.network.cuts -= set(cuts)
+    for pipe in list(cluster.simulation.network.pipes):
+        pipe.resend()
+
+
+def keep_a_write_without_the_third(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Only the first two replicas know of a write of the second. The first is primary again."""
+    simulation, (first, second, third) = cluster.simulation, cluster.names
+    ignorant, send = simulation.nodes[third].coordinator, UncommittedTails._send
+
+    def spare_third(tails: UncommittedTails, call: Any, peer: Peer, answer: Reply) -> None:
+        if isinstance(call, KeepWrites) and peer.name == third:
+            tails.roster.turn.soon(partial(answer, None))  # as if its disk were full
+        else:
+            send(tails, call, peer, answer)
+
+    simulation.isolate([first])
+    simulation.run_for(1.5)
+    with monkeypatch.context() as patch:
+        patch.setattr(UncommittedTails, "_send", spare_third)
+        cluster.send(second, "SET {t}d 1")
+        simulation.nodes[third].turn(
+            partial(ignorant.uncommitted.tails.fence, [ignorant.table.of_key(b"{t}")])
+        )
+        mend(cluster, (first, third), (third, first))  # before they could tell it with a new connection
+        simulation.run_for(1.0)
+        simulation.network.heal()
+        run_until(cluster, lambda: cluster.logged("doubt.kept"))
+    simulation.run_for(0.5)
+
+
+def test_write_that_a_rollback_gets_back_overrules_a_primary_that_has_not_read_it(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    """A trace of `test_failover_model.py`. Both transfers were kept, and the accounts had 310."""
+    cluster = started()
+    simulation, (first, second, third) = cluster.simulation, cluster.names
+    former, successor, replica = (simulation.nodes[name].coordinator for name in cluster.names)
+    simulation.forbid_tunnels()
+    keep_a_write_without_the_third(cluster, monkeypatch)
+
+    # The frames of the first arrive just after it was replaced.
+    for name in (second, third):
+        simulation.bar_calls(name, first, "drop")
+    simulation.run_for(0.75)
+    simulation.network.cuts |= {(first, second), (first, third)}
+    cluster.send(first, TRANSFER)
+    run_until(cluster, lambda: successor.table.of_key(b"{t}").is_ready)
+    mend(cluster, (first, second), (first, third))
+
+    # The third accepts its offer, and neither of the others hears of that.
+    run_until(cluster, lambda: contents(record_on(replica)(b"{t}b"), 0) == b"110")
+    simulation.network.cut(third, second)
+    for pipe in [pipe for pipe in simulation.network.pipes if pipe.call == (first, third)]:
+        simulation._reset(pipe)
+    run_until(cluster, lambda: cluster.logged("doubt.withdrawn"))
+    assert contents(record_on(former)(b"{t}b"), 0) == b"110"
+
+    cluster.send(second, "SET {t}a 95; SET {t}c 105")
+    del simulation.network.barred[second, first]
+    mend(cluster, (third, second))
+    run_until(cluster, lambda: successor.uncommitted.tails.open)
+    run_until(cluster, lambda: not successor.uncommitted.tails.open)
+    cluster.heal()
+
+    assert cluster.held() == [b"90", b"110", b"100"]

@@ -80,6 +80,12 @@ def test_progress_of_the_last_release_has_no_node_list() -> None:
     assert (message.epoch, message.node_list) == (4, None)
 
 
+def test_verdict_of_the_last_release_has_no_terms() -> None:
+    message, _ = read("AskVerdict", frame(11, bytes.fromhex("91919303969107c2c3c2c2c200")))
+
+    assert message == calls.Verdict((7,), has_copied=False, has_data=True, is_in_doubt=False, terms=None)
+
+
 def test_unknown_last_fields_are_ignored() -> None:
     assert read_answer(Kind.GAP, [[b"k"], [], "more"]) == messages.Gap([b"k"])
     assert read_call(RunEntry(1, Level.DC_ONE, Level.DC_ONE, 2, -2, [b"ready", [7, "more"]])) == calls.Ready(

@@ -14,6 +14,10 @@ replicas for their verdicts (`verdicts.py`):
   differ and the writes could not be kept for a while. It then leaves out replicas that are in doubt
   themselves, if the others must have all committed writes.
 
+A replica may have accepted the writes although its answer was lost. A rollback then gets them back, and a
+majority has them. So the node learns the replicas' terms with their verdicts: like them, it must refuse the
+tail of a primary that has not read these writes.
+
 Meanwhile it is not ready as the primary of these keys. A key that it also wrote at `DC_ONE` is never
 rolled back: that write was acknowledged. `tests/properties/test_failover_model.py` checks these rules.
 
@@ -244,10 +248,14 @@ class UncommittedTails:
             self._ask_for_verdicts(tail)
 
     def _ask_for_verdicts(self, tail: UncommittedTail) -> None:
+        def answered(tail: UncommittedTail, verdicts: dict[Peer, Verdict]) -> None:
+            for terms in filter(None, [verdict.terms for verdict in verdicts.values()]):
+                self.terms.merge(terms)
+            (self._judge_copy if tail.is_copy else self._settle_or_judge)(tail, verdicts)
+
         if peers := [peer for peer in self._judges(tail) if peer.is_open and peer.has_same_ring]:
             call = AskVerdict(tail.spans, tail.since, tail.until, tail.author)
-            judge = self._judge_copy if tail.is_copy else self._settle_or_judge
-            self._ask(tail, peers, partial(self._send, call), judge)
+            self._ask(tail, peers, partial(self._send, call), answered)
 
     def _ends_deadlock(self, tail: UncommittedTail) -> bool:
         """Whether this node and a former primary wait for each other's records, so that it keeps its writes.

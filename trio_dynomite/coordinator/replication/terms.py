@@ -2,7 +2,7 @@
 
 For each part of the ring and each primary of this datacenter, it has two clocks: that of the last quorum
 write, and that up to which it has copied the primary's records. Both are stored with the data. The first also
-goes to every peer that connects, so a replica that has lost its data knows it again.
+goes to every peer that connects, so a replica that has lost its data knows it again, and with each verdict.
 
 With four racks or more, it also knows when the primary began to write in its last run: a primary that has
 lost its data has no uncommitted tail of its earlier writes, but a replica may have (`unconfirmed.py`).
@@ -274,9 +274,10 @@ class Terms:
 
     # For peers and for storage
 
-    def written(self) -> list[Any]:
-        """Encode the clocks of the last writes."""
-        return [self.roster.node.datacenter, _packed(self._written)]
+    def written(self, spans: Spans = ()) -> list[Any]:
+        """Encode the clocks of the last writes: all, or those within `spans`."""
+        wanted = {part: known for part, known in self._written.items() if not spans or common(part, spans)}
+        return [self.roster.node.datacenter, _packed(wanted)]
 
     def merge(self, written: list[Any]) -> int:
         """Merge what `written` has returned on another node. Return 0, since a clock may lie ahead."""

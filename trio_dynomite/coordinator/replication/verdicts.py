@@ -81,6 +81,7 @@ class Verdicts:
                 bool(self.tails.on(replica_sets)),
                 all([terms.has_writes(one, author, call.since, call.until) for one in replica_sets]),
                 acknowledged == [call.until] and has_data and not self.roster.store.health.has_unstored,
+                terms.written(call.spans),
             )
         )
 
