@@ -251,3 +251,19 @@ def test_counts_of_two_datacenters_add_up_on_an_emptied_key_of_another_type(add:
     cluster.wait(0.5)
 
     assert [client.pipeline(read, "TTL k") for client in clients] == [["2", -1]] * 2
+
+
+@pytest.mark.parametrize("storage", ["memory", "disk", "redis"])
+def test_locks_of_a_lost_datacenter_end_with_its_removal(storage: str) -> None:
+    cluster = SimCluster.started("a1 b1 x1 y1", seeds="a1 x1", storage=storage, settings=COLLECTING)
+    cluster.connect("x1").send("MULTI", *SETS[:20], "EXEC")
+    cluster.wait_until(lambda: len(cluster.stored_keys("a1")) > 20, every_s=0.002)  # locks, and a commit log
+    cluster.kill("x1 y1")
+    cluster.wait(4)
+    for name in ("x1", "y1"):
+        assert cluster.ask("a1", f"CLUSTER FORGET {name} FORCE") == "OK"
+
+    run(cluster, *SETS[:20], *DELETES[1:20])
+
+    wait_collected(cluster, 2 * 40)
+    assert [cluster.stored_keys(name) for name in cluster.running] == [{KEYS[0]}] * 2

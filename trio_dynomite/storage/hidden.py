@@ -4,9 +4,11 @@ They are stored, replicated and repaired like any others. This index lets the no
 count, and find the locked keys without reading a record.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 
 from attrs import define, field
+
+from trio_dynomite.data.databases import hidden_prefix
 
 
 @define(eq=False)
@@ -42,6 +44,12 @@ class Hidden:
     def slots(self) -> set[int]:
         """The slots with a record."""
         return {slot for slot, _ in self.records.values()}
+
+    def orphans(self, datacenters: Iterable[str], horizon: int) -> list[bytes]:
+        """Return the names that belong to none of these datacenters, and are as old as `horizon`."""
+        prefixes = tuple(map(hidden_prefix, datacenters))
+        old = [name for name, (_, stamp) in self.records.items() if stamp <= horizon]
+        return [name for name in old if not name.startswith(prefixes)]
 
     def slots_until(self, horizon: int) -> set[int]:
         """Return the slots with a record that is as old as `horizon`."""

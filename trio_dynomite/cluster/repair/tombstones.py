@@ -10,6 +10,9 @@ If a replica is down, has lost its connection, or has missed more than its hints
 round. So no tombstone is collected while a replica could still bring back the deleted value. The round ends
 after the remaining hints were delivered. A node that may not know its replicas yet begins no round.
 
+A key lock or a commit log keeps its slot out of the rounds, and only its own datacenter ends it. So if that
+datacenter has no members any more, each replica deletes it before a round.
+
 With `maxmemory`, there are early rounds as well (`coordinator/limits/garbage.py`).
 
 Source: ScyllaDB's `tombstone_gc = repair`, and what Riak's `kv679` tests found.
@@ -18,12 +21,14 @@ Source: ScyllaDB's `tombstone_gc = repair`, and what Riak's `kv679` tests found.
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING
 
 from attrs import define, field
 
 from trio_dynomite.cluster.links.clocks import Clocks
 from trio_dynomite.cluster.recovery.horizon import Horizons
+from trio_dynomite.data.record import newest, tombstone
 from trio_dynomite.data.stamp import horizon_at
 from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.frames import Condition
@@ -40,6 +45,7 @@ if TYPE_CHECKING:
 
 _READ_A_SECOND = 2000
 """On disk: how many records may be read on average for sparse tombstones."""
+_ORPHANS_A_STEP = 1000
 _SPACING, _PAUSE = 0.5, 0.25
 """Parts of `grace_s`: how much a slot's horizon rises at least, and the time between two rounds."""
 
@@ -143,7 +149,7 @@ class TombstoneCollection:
         self.horizons.collector.work()
         now_s = self.roster.turn.mono_s
         if self.round is None:
-            if now_s >= self._next_s and self.may_begin:
+            if now_s >= self._next_s and self.may_begin and self._end_orphans():
                 self._next_s = now_s + self.pause_s
                 self.round = self._begin()
             return
@@ -159,6 +165,26 @@ class TombstoneCollection:
         """Note a comparison that was completed, with all differences exchanged."""
         if self.round is not None:
             self.round.compared(comparison)
+
+    def _end_orphans(self) -> bool:
+        """Delete some hidden records of datacenters that have left. Return whether there were none.
+
+        All replicas make the same tombstone, which a newer lock would outlast. The grace period protects the
+        locks of a new datacenter that this node has yet to hear of."""
+        roster, store = self.roster, self.roster.store
+        datacenters = {node.datacenter for node in roster.own.ring.nodes.values()}
+        horizon = horizon_at(roster.turn.now_ms - int(self.grace_s * 1000))
+        names = store.hidden.orphans(datacenters, horizon)[:_ORPHANS_A_STEP]
+        if names:
+            self._delete(names)
+        return not names
+
+    def _delete(self, names: list[bytes]) -> None:
+        store = self.roster.store
+        if store.when_here(names, partial(self._delete, names)):
+            for name in filter(store.hidden.records.__contains__, names):
+                slot = store.slot_of(name)
+                store.set(slot, name, tombstone(newest(store.get(slot, name)) + 1))
 
     def _begin(self) -> Round | None:
         roster, store, own = self.roster, self.roster.store, self.roster.replica.own_slots()
