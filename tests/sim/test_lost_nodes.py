@@ -98,3 +98,24 @@ def test_force_ends_a_copy_whose_sources_are_lost_too():
 
     cluster.wait_settled(within_s=90)
     assert owners(cluster) == "a1 b1 c1"
+
+
+@pytest.mark.parametrize(
+    ("fault", "storage", "settings"),
+    [("kill", "disk", {}), ("isolate", "memory", {}), ("kill", "disk", {"nodes.c1.tokens": (63,)})],
+)
+def test_a_node_that_has_missed_its_removal_stays_out_until_it_is_added(fault, storage, settings):
+    cluster = SimCluster.started(seeds="a1 b1", storage=storage, settings=settings)
+    assert cluster.ask("c1", "SET key old") == "OK"
+    getattr(cluster, fault)("c1")
+    cluster.wait(4)
+    assert cluster.ask("b1", "SET key new", "CLUSTER FORGET c1 FORCE") == "OK"
+
+    cluster.heal()
+    cluster.start()
+    cluster.wait(5)
+
+    assert owners(cluster) == "a1 b1"
+    assert (cluster.ask("c1", "GET key"), cluster.problems("c1")) == ("new", {})
+    assert "error" not in cluster.admin("b1", "/api/plan", add="c1", adopt=bool(settings))
+    cluster.wait_until(lambda: owners(cluster) == "a1 b1 c1", every_s=0.5)

@@ -12,7 +12,7 @@ peers immediately.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from functools import partial
 from math import inf
 from typing import TYPE_CHECKING, Any
@@ -36,6 +36,7 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.map.stored import StoredMembers
     from trio_dynomite.cluster.map.table import MemberTable
     from trio_dynomite.cluster.recovery.data_ring import DataRing
+    from trio_dynomite.model import Node
 
 EXCHANGE_S = 2.0
 """Between two exchanges with a random peer."""
@@ -158,7 +159,7 @@ class Exchanges:
         newcomers = [member.name for member in news if member.name not in table.known]
         for member in news:
             table.put(member)
-        is_new_map = table.known_map.take(cluster_map, table.known, self.data_ring.previous_nodes)
+        is_new_map = table.known_map.take(cluster_map, table.known, self._served_ring())
         if self.founding.settle_tokens(members):
             news.append(table.own)
         for member in members:
@@ -178,6 +179,15 @@ class Exchanges:
             self.roster.log("plan.adopted", **table.known_map.facts())
             self._spread_map()
             self.hear(table.known_map.forgotten(table.known))
+
+    def _served_ring(self) -> Mapping[str, Node]:
+        """The ring of the last run, or else of this one, without the peers that only its file has named."""
+        ring, peers = self.data_ring.ring, self.roster.peers
+        if self.data_ring.previous_nodes or ring is None:
+            return self.data_ring.previous_nodes
+        return {
+            name: node for name, node in ring.nodes.items() if name not in peers or peers[name].was_synced
+        }
 
     def _hear_ring(self, members: list[Member], cluster_map: bytes) -> None:
         """Without seeds, take a newer map. A node that has no ring yet also takes that of the members."""

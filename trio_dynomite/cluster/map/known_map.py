@@ -51,7 +51,7 @@ class KnownMap:
     def take(self, packed: bytes, members: Mapping[str, Member], last_ring: Mapping[str, Node]) -> bool:
         """Use another node's cluster map if it is newer. Return whether it is.
 
-        `last_ring` is that of this node's last run. The first map may have removed it while it was down."""
+        `last_ring` is what this node has served. The first map may have removed it while it was away."""
         if not packed or packed == self.packed:
             return False
         cluster_map, before = decode_map(packed), self.cluster_map

@@ -10,6 +10,7 @@ own. The rules:
    and if others have all its writes or `storage.accept_loss` gives them up. A new node that running nodes
    still refuse cannot see their writes and votes, so it leaves that decision to the others.
 4. Nodes that have served different rings without a cluster map vote on one of them.
+5. With seeds, the file of a removed node asks for nothing: it is older than the removal.
 """
 
 from __future__ import annotations
@@ -66,7 +67,8 @@ class FromFile:
         roster, members = self.roster, self.members
         if not members.table.has_seeds:
             return True
-        if members.cluster_map is not None and not members.cluster_map.follows_files:
+        known_map = members.table.known_map
+        if known_map.has_left or not (known_map.cluster_map is None or known_map.cluster_map.follows_files):
             return False
         rack = [one for one in roster.own.ring.nodes.values() if one.place == roster.node.place]
         return roster.settings.has_tokens or roster.settings.rack_size == len(rack) == 1
