@@ -2,7 +2,7 @@
 
 import ipaddress
 import os
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import NamedTuple
@@ -13,6 +13,7 @@ from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from trio_dynomite.cli._running import FAILED, MISUSE, RefusedError
+from trio_dynomite.storage.files import hand_over
 
 NODE = (ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH)
 """Nodes serve clients and peers, and call their peers."""
@@ -148,28 +149,42 @@ def read_authority(path: Path, key_path: Path) -> Pair:
     raise RefusedError(f"{key_path} is not the key of a certificate in {path}", FAILED)
 
 
-def write(pair: Pair, path: Path, key_path: Path, others: Sequence[x509.Certificate] = ()) -> None:
+def write(
+    pair: Pair,
+    path: Path,
+    key_path: Path,
+    others: Sequence[x509.Certificate] = (),
+    *,
+    for_nodes: Collection[Path] = (),
+    file: str | None = None,
+) -> None:
     """Write a certificate, with `others` behind it, and its key, which only the owner can read.
 
-    Files that exist are replaced as a whole. Raises RefusedError."""
+    Files that exist are replaced as a whole. Root gives those that are `for_nodes` to the owner of the former
+    file, of its folder, or of the configuration `file`. Raises RefusedError."""
     key = pair.key.private_bytes(
         serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
     )
     chain = b"".join([each.public_bytes(serialization.Encoding.PEM) for each in (pair.certificate, *others)])
     for target, data, mode in ((key_path, key, 0o600), (path, chain, 0o644)):
         try:
+            missing = [folder for folder in target.absolute().parents if not folder.exists()]
+            near = [target, target.absolute().parents[len(missing)], *([Path(file)] if file else [])]
+            models = [one for one in near if for_nodes and one.exists()]
             target.parent.mkdir(parents=True, exist_ok=True)
-            _replace(target, data, mode)
+            hand_over(missing, *models)
+            _replace(target, data, mode, models if target in for_nodes else [])
         except OSError as error:
             raise RefusedError(f"{target} cannot be written: {error.strerror}", FAILED) from None
 
 
-def _replace(path: Path, data: bytes, mode: int) -> None:
+def _replace(path: Path, data: bytes, mode: int, models: Sequence[Path]) -> None:
     draft = path.with_name(f".{path.name}.{os.getpid()}")
     fd = os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode)
     try:
         with open(fd, "wb") as file:
             file.write(data)
+        hand_over([draft], *models)
         draft.replace(path)
     except BaseException:
         draft.unlink(missing_ok=True)

@@ -172,7 +172,7 @@ def _init(options: Namespace, places: Paths, found: Settings | None) -> Made:
     name = "trio-dynomite" if found is None else found.cluster.name
     pair = authority.new_authority(name, options.days or AUTHORITY_DAYS)
     valid = [each for each in old if each.not_valid_after_utc.timestamp() > time.time()]
-    authority.write(pair, places.ca, places.ca_key, valid)
+    authority.write(pair, places.ca, places.ca_key, valid, for_nodes=[places.ca], file=options.file)
     messages = [f"Made a CA: {places.ca}. Keep {places.ca_key} secret: it signs certificates."]
     if valid:
         messages.append(
@@ -206,7 +206,7 @@ def _nodes(options: Namespace, places: Paths, found: Settings | None) -> Made:
             continue
         own = hosts_of(known[name], found.admin.host) if found and name in known else _HERE
         made = authority.signed(signer, name, [*own, *options.host], authority.NODE, options.days or DAYS)
-        authority.write(made, *pair)
+        authority.write(made, *pair, for_nodes=pair, file=options.file)
         files += pair
     new = [name for name in wanted if name not in kept]
     messages = [_made_for(new)] if new else []

@@ -1,6 +1,7 @@
 """`certs` makes what nodes and clients can use at once, and replaces nothing unless that is typed."""
 
 import json
+import os
 import socket
 import ssl
 import subprocess
@@ -200,3 +201,18 @@ def test_certs_refuses_to_sign_with_an_expired_authority(
         _authority.write(_authority.new_authority("old", -1), Path("certs/ca.pem"), Path("certs/ca.key"))
     code, _, errors = typed("certs", "client", "shop")
     assert (code, "has expired" in errors) == (1, True)
+
+
+@pytest.mark.skipif(bool(os.geteuid()), reason="only root can give files away")
+@pytest.mark.parametrize("owned", [".", "cluster.toml"])
+def test_root_gives_the_service_its_files_and_no_other_key(typed: Typed, owned: str) -> None:
+    configured()
+    os.chown(owned, 12, 34)
+
+    for words in ("init", "node n0", "node n0 --renew", "client shop"):
+        assert typed("certs", *words.split())[0] == 0
+
+    owners = {path.name: path.stat().st_uid for path in (Path("certs"), *Path("certs").iterdir())}
+    given = dict.fromkeys(["certs", "ca.pem", "n0.pem", "n0.key"], 12)
+    assert owners == given | dict.fromkeys(["ca.key", "shop.pem", "shop.key"], 0)
+    assert Path("certs/n0.key").stat().st_mode & 0o777 == 0o600
