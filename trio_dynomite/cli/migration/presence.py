@@ -2,7 +2,7 @@
 
 A server treats every replica as a safe copy that can take over, which the import is not. So the import never
 confirms an offset: WAIT does not count it, and FAILOVER does not choose it. And it announces an address that
-Sentinels and clients pass over. What remains can be seen in INFO, and is mended when it happens.
+Sentinels and clients pass over. What remains can be seen in INFO, and is mended or reported.
 """
 
 from __future__ import annotations
@@ -51,6 +51,12 @@ class Presence:
 def has_minimum(facts: Facts) -> bool:
     """Whether a server needs replicas to accept writes."""
     return facts.get("role") == "master" and "min_slaves_good_slaves" in facts
+
+
+def waits_for_replicas(commandstats: Facts) -> bool:
+    """Whether clients have used WAIT or WAITAOF. Some ask for as many replicas as INFO counts."""
+    lines = [commandstats.get(name, "calls=0,") for name in ("cmdstat_wait", "cmdstat_waitaof")]
+    return not all([line.startswith("calls=0,") for line in lines])
 
 
 def other_replicas(facts: Facts) -> list[dict[str, str]]:

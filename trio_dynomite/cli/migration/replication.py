@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 
@@ -13,14 +15,22 @@ from trio_dynomite.cli.migration.copying import Copy, in_pieces
 from trio_dynomite.cli.migration.files import mapped
 from trio_dynomite.cli.migration.following import Follower, Following
 from trio_dynomite.cli.migration.nursery import open_nursery
+from trio_dynomite.cli.migration.presence import waits_for_replicas
 from trio_dynomite.cli.migration.rdb_file import RdbFile, verify
 from trio_dynomite.cli.migration.replica import Replica
-from trio_dynomite.cli.migration.server import SILENT_S, GapError, LostError, Server
+from trio_dynomite.cli.migration.server import SILENT_S, GapError, LostError, Server, facts_in, is_error
 from trio_dynomite.errors import MigrationError
 
 _LOOK_S = 0.05
 _REST_S = 10.0
 """Seconds in which the received changes of a lost source are still applied."""
+_WAITS_S, _DECIDE_S = 5.0, 15.0
+"""Between two looks for WAIT; and the time that a person gets to stop the command."""
+_WAITS = (
+    "Clients of {} use WAIT. This command counts as a replica in its INFO, but confirms no write. So programs"
+    " that wait for all replicas, such as Redisson's locks, wait for their whole timeout, and may fail. If"
+    " you have such programs, stop this command. Then {}add --scan"
+)
 
 
 @define(eq=False)
@@ -33,6 +43,7 @@ class Replication:
     _followers: dict[Follower, trio.Nursery] = field(factory=dict)
     _running: dict[Follower, bool] = field(factory=dict)
     """The followers that were started, and whether each still applies changes."""
+    _has_seen_wait: bool = False
 
     @property
     def behind(self) -> tuple[int, float]:
@@ -66,7 +77,12 @@ class Replication:
     async def copy(self, _: trio.Nursery, copy: Copy) -> None:
         """Copy the snapshots of the servers that are not followed yet. Their replicas go on receiving."""
         followed = [one.replica.server for one in self._followers]
-        for server in [one for one in self.shared.source.servers if one not in followed]:
+        new = [one for one in self.shared.source.servers if one not in followed]
+        for server in new:
+            if await self._warn_of_wait(server) and sys.stderr.isatty():
+                self.shared.replacer.warn(f"It connects as a replica in {_DECIDE_S:.0f} s")
+                await trio.sleep(_DECIDE_S)
+        for server in new:
             replica = Replica(server, self.shared.replacer.warn)
             follower = Follower(replica, self.shared)
             self._followers[follower] = await self.nursery.start(self._receive, replica)
@@ -80,6 +96,22 @@ class Replication:
         async with open_nursery() as nursery:
             await nursery.start(replica.run)
             task_status.started(nursery)
+            with suppress(MigrationError):  # the replica reports what is wrong with the server
+                while not self._has_seen_wait:
+                    await trio.sleep(_WAITS_S)
+                    await self._warn_of_wait(replica.server)
+
+    async def _warn_of_wait(self, server: Server) -> bool:
+        """Warn once if the clients of a primary wait for its replicas. Return whether it has."""
+        if self._has_seen_wait or server.facts.get("role") != "master":
+            return False
+        (reply,) = await server.read(("INFO", "commandstats"))
+        if self._has_seen_wait or is_error(reply) or not waits_for_replicas(facts_in(reply)):
+            return False
+        self._has_seen_wait = True
+        other_way = "" if self.shared.source.is_cluster else "follow a replica of that server, or "
+        self.shared.replacer.warn(_WAITS.format(server.name, other_way))
+        return True
 
     async def run(self) -> None:
         """Begin to apply the changes of the new followers."""

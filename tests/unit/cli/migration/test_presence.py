@@ -1,8 +1,18 @@
 """The import sees from INFO when a server relies on it."""
 
+import sys
+from types import SimpleNamespace
+from typing import Any
+
 import pytest
+import trio
+from trio.testing import MockClock
 
 from trio_dynomite.cli.migration.presence import HOST, Presence
+from trio_dynomite.cli.migration.replica import Replica
+from trio_dynomite.cli.migration.replication import Replication
+from trio_dynomite.cli.migration.server import Server
+from trio_dynomite.client.options import Options
 
 OWN = {"role": "master", "slave0": f"ip={HOST},port=-1,state=online,offset=0,lag=0"}
 REAL = "ip=10.0.0.6,port=6379,state=online,offset=7,lag=1"
@@ -55,3 +65,47 @@ def test_only_a_failover_that_the_import_has_caused_is_stuck(
     presence.note(before, {})
     presence.note(then, {})
     assert presence.is_stuck == is_stuck
+
+
+@pytest.mark.parametrize(
+    ("role", "stats", "is_terminal", "warns", "connects_s"),
+    [
+        ("master", b"cmdstat_wait:calls=3,usec=9", False, True, 0),
+        ("master", b"cmdstat_waitaof:calls=10,usec=9", True, True, 15),
+        ("master", b"cmdstat_wait:calls=0,usec=0,rejected_calls=1", True, False, 0),
+        ("master", b"cmdstat_set:calls=3,usec=9", True, False, 0),
+        ("slave", b"cmdstat_wait:calls=3,usec=9", True, False, 0),
+    ],
+)
+def test_wait_at_the_source_is_reported_before_the_import_is_a_replica(
+    role: str,
+    stats: bytes,
+    is_terminal: bool,
+    warns: bool,
+    connects_s: float,
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    warnings, seen = list[str](), list[tuple[bool, float]]()
+
+    class Source(Server):
+        async def ask(self, *requests: Any, database: int | None = None) -> list[Any]:
+            return [stats]
+
+    async def follow() -> None:
+        async def connect(replica: Replica, **_: Any) -> None:
+            seen.append(("follow a replica of that server" in "".join(warnings), trio.current_time()))
+            nursery.cancel_scope.cancel()
+            with replica.snapshot, replica.spool.file:
+                await trio.sleep_forever()
+
+        monkeypatch.setattr(Replica, "run", connect)
+        server = Source(Options(seeds=(("host", 1),)), facts={"role": role})
+        source = SimpleNamespace(servers=[server], is_cluster=False)
+        shared: Any = SimpleNamespace(source=source, replacer=SimpleNamespace(warn=warnings.append))
+        async with trio.open_nursery() as nursery:
+            await Replication(shared, nursery).copy(nursery, shared)
+
+    monkeypatch.setattr(sys.stderr, "isatty", lambda: is_terminal)
+    trio.run(follow, clock=MockClock(autojump_threshold=0))
+
+    assert seen == [(warns, connects_s)]
