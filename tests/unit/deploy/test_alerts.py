@@ -1,5 +1,6 @@
-"""The alert rules use metrics that nodes have."""
+"""The alert rules and the Grafana dashboard use metrics that nodes have, and keep clusters apart."""
 
+import json
 import re
 from pathlib import Path
 
@@ -16,3 +17,13 @@ def test_alert_rules_name_existing_metrics() -> None:
     served = set(re.findall(r"# TYPE (\w+)", observer_of(make()).metrics().decode()))
     assert used
     assert used <= served
+
+
+def test_every_query_of_the_dashboard_is_about_the_chosen_cluster() -> None:
+    dashboard = json.loads((TOP / "examples/grafana/dashboard.json").read_text(encoding="utf-8"))
+    variables = {one["name"]: one for one in dashboard["templating"]["list"]}
+    queries = [target["expr"] for panel in dashboard["panels"] for target in panel.get("targets", ())]
+    text = " ".join([*queries, variables["node"]["query"]["query"]])
+
+    assert set(re.findall(r'trio_dynomite_\w+(\{job="\$job")?', text)) == {'{job="$job"'}
+    assert variables["job"]["multi"] is variables["job"]["includeAll"] is False
