@@ -1,5 +1,8 @@
 """Checks across settings: names, ports and tokens of nodes, engines, and gossip."""
 
+import sys
+from types import SimpleNamespace
+
 import pytest
 
 from trio_dynomite.config import Cluster, NodeSettings, checks
@@ -189,3 +192,15 @@ def test_max_memory_is_refused_with_rocksdb() -> None:
 def test_gossip_timeouts_and_sizes_are_checked(gossip: Gossip, place: str | None) -> None:
     places = [found for found, _ in checks.check_gossip(gossip)]
     assert places == ([] if place is None else [("gossip", place)])
+
+
+@pytest.mark.parametrize(
+    ("package", "minor", "is_named"),
+    [("rocksdict", 15, True), ("rocksdict", 14, False), ("boto3", 15, False)],
+)
+def test_the_command_that_installs_rocksdict_names_the_pythons_that_have_it(
+    package: str, minor: int, is_named: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(checks, "sys", SimpleNamespace(executable=sys.executable, version_info=(3, minor, 0)))
+
+    assert ("Python 3.11 to 3.14" in checks.install_command(package)) == is_named
