@@ -9,8 +9,6 @@ cells stay decoded (`recent.py`), and so do the live ones among many tombstones 
 from collections.abc import Callable, Iterable, Iterator
 from itertools import chain, islice
 
-from xxhash import xxh3_64_digest
-
 from trio_dynomite.data.buckets import PLACE_MASK, Page
 from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.compact_cells import CompactCell, compact, full_cell
@@ -56,7 +54,8 @@ class DiskCells:
         return self.size
 
     def _key(self, element: bytes) -> bytes:
-        return self._prefix + xxh3_64_digest(element)[-PLACE_BYTES:] + element  # as `buckets.place`
+        key: bytes = cell_keys(self._prefix, (element,))[0]
+        return key
 
     def keys_of(self, elements: list[bytes]) -> list[bytes]:
         """Return the keys of these elements."""
@@ -184,8 +183,9 @@ class DiskCells:
 
     def between(self, start: int, end: int) -> Iterable[tuple[bytes, CompactCell]]:
         """Return the elements from place `start` up to `end`, and their cells."""
-        at, pairs = len(self._prefix) + PLACE_BYTES, self._area.walk(self._edge(start), self._edge(end))
-        return [(key[at:], decode_record(data)) for key, data in pairs]
+        pairs = self._area.walk(self._edge(start), self._edge(end))
+        cells: list[tuple[bytes, Record]] = cells_in(self._prefix, pairs)
+        return cells
 
     def page(self, cursor: int, limit: int, *, living: bool = False) -> Page:
         """Return at least `limit` elements from `cursor` on, and the next cursor; 0: the end."""
