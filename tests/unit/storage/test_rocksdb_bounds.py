@@ -1,10 +1,16 @@
 """A forecast takes steps in proportion to its uses, and a walk holds a bounded number of bytes."""
 
 import sys
+from contextlib import closing
+from itertools import chain
+
+import pytest
 
 from trio_dynomite.data.cells import SORTED_SET, PythonCells
 from trio_dynomite.data.uses import ALL, AtOnce, Every, Places, Span
+from trio_dynomite.storage.rocksdb import disk
 from trio_dynomite.storage.rocksdb.bodies import used_of
+from trio_dynomite.storage.rocksdb.opening import Tuning, open_database
 
 
 def lines_of(function, *args) -> int:
@@ -39,3 +45,21 @@ def test_only_a_sorted_set_that_is_intersected_has_its_cells_read():
         (intersected, AtOnce(Span(0, -1))),
         (intersected, AtOnce(Places(0, ALL))),
     ]
+
+
+@pytest.mark.parametrize("reverse", [False, True])
+@pytest.mark.parametrize("has_pending", [False, True])
+def test_long_values_among_short_ones_end_a_chunk(tmp_path, monkeypatch, reverse, has_pending):
+    monkeypatch.setattr(disk, "_CHUNK_BYTES", 20_000)
+    values = {b"k%04d" % at: bytes(5000 if 400 <= at < 600 and at % 2 else 1) for at in range(1000)}
+    with closing(disk.Disk(open_database(str(tmp_path), Tuning()), Tuning())) as database:
+        area = database.area(b"k")
+        area.put_all(values)
+        database.commit()
+        changes = {b"k0450": b"new", b"k0999": b"new"} if has_pending else {}
+        area.put_all(changes)
+
+        chunks = [*area.chunks(reverse=reverse)]
+
+    assert [*chain.from_iterable(chunks)] == sorted((values | changes).items(), reverse=reverse)
+    assert max([sum([len(value) for _, value in chunk]) for chunk in chunks]) < 20_000 + 5000

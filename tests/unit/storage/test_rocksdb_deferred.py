@@ -61,12 +61,11 @@ class Subject:
         self.commit(area)
 
     def commit(self, area):
-        self.disk.settles = self.rng.random() < 0.5
-        assert self.disk.commit()
+        assert self.disk.commit(settles=self.rng.random() < 0.5)
 
     def fail(self, area):
-        database, self.disk.database, self.disk.settles = self.disk.database, Refusing(), True
-        assert not self.disk.commit()
+        database, self.disk.database = self.disk.database, Refusing()
+        assert not self.disk.commit(settles=True)
         self.disk.database, self.disk.error = database, None
 
     def crash(self, area):
@@ -170,4 +169,4 @@ def test_a_flush_deletes_the_pages_too(tmp_path):
         ks.flush(SLOT, SLOT)
         settle(store)
 
-        assert store.disk.pairs(b"B", b"C", 1) == store.disk.pairs(b"W", b"X", 1) == []
+        assert [*store.disk.area(b"B").walk()] == [*store.disk.area(b"W").walk()] == []

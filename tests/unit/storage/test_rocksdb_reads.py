@@ -77,7 +77,7 @@ def test_a_damaged_list_can_be_replaced(store: RocksStore) -> None:
     slot = store.slot_of(b"list")
     store.put(slot, b"list", keyspace(store).clock.next() + (1 << 60), b"new", 0)
     store.commit()
-    assert (store.get(slot, b"list")[VALUE], store.disk.pairs(b"B", b"C", 1)) == (b"new", [])
+    assert (store.get(slot, b"list")[VALUE], [*store.disk.area(b"B").walk()]) == (b"new", [])
 
 
 def test_peek_leaves_a_record_to_a_reader_thread_if_its_index_block_is_not_cached() -> None:

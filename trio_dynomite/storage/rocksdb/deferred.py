@@ -10,8 +10,7 @@ page goes into that page.
 
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Iterator, Mapping
-from heapq import merge
-from operator import itemgetter
+from itertools import chain, islice
 
 import msgspec
 from attrs import define, evolve, field
@@ -27,15 +26,25 @@ _decode = msgspec.msgpack.Decoder(tuple[list[bytes], list[bytes | None]]).decode
 Pair = tuple[bytes, bytes]
 Change = tuple[bytes, bytes | None]
 Changes = Mapping[bytes, bytes | None]
+Chunk = tuple[list[Pair], bytes]
+"""The pairs from one end of a range up to an **edge**, and that edge: the other end, if none is left."""
 
 
-def overlaid(pairs: Iterable[Pair], changes: Iterable[Change], *, reverse: bool) -> Iterator[Pair]:
-    """Iterate over pairs with some changes. Both are in order."""
-    last = None
-    for key, value in merge(changes, pairs, key=itemgetter(0), reverse=reverse):
-        if key != last and value is not None:
-            yield key, value
-        last = key
+def edge_after(key: bytes, reverse: bool) -> bytes:
+    """Return the edge of a chunk that ends with this key."""
+    return key if reverse else key + b"\0"
+
+
+def merged(chunk: Chunk, changes: Iterable[Change], limit: int, reverse: bool) -> Chunk:
+    """Apply to a chunk the changes up to its edge, which come in its order. It ends with `limit` of them."""
+    if not (near := [*islice(changes, limit)]):
+        return chunk
+    pairs, edge = chunk
+    if len(near) == limit:
+        edge = edge_after(near[-1][0], reverse)
+        pairs = [pair for pair in pairs if (pair[0] >= edge) == reverse]
+    both = sorted(dict(chain(pairs, near)).items(), reverse=reverse) if pairs else near
+    return [(key, value) for key, value in both if value is not None], edge
 
 
 @define(eq=False)

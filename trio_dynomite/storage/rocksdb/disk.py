@@ -24,7 +24,16 @@ from rocksdict import ReadOptions, WriteBatch
 from sortedcontainers import SortedList
 
 from trio_dynomite.errors import NoRoomError, UnreadableError
-from trio_dynomite.storage.rocksdb.deferred import PAGES, Changes, Deferred, Pair, overlaid
+from trio_dynomite.storage.rocksdb.deferred import (
+    PAGES,
+    Change,
+    Changes,
+    Chunk,
+    Deferred,
+    Pair,
+    edge_after,
+    merged,
+)
 from trio_dynomite.storage.rocksdb.draws import Draws
 from trio_dynomite.storage.rocksdb.kept import Kept
 from trio_dynomite.storage.rocksdb.opening import BLOCK_BYTES, Opened, Tuning, open_database
@@ -36,6 +45,7 @@ _UNKNOWN = b"?"
 _FEW = 64
 """With at most this many pending keys, a walk checks all of them."""
 FIRST_CHUNK, GROWTH, CHUNK_MAX, _CHUNK_BYTES = 64, 4, 2048, 4 << 20
+"""A read of the database also ends with the value that reaches these bytes."""
 _ENTRY_BYTES, _READ_MAX = 512, 256 << 10
 """If a walk misses RocksDB's cache, it reads so many bytes of the file for each key that it expects, up to a
 limit. A slow disk takes hardly longer for that than for one block."""
@@ -123,12 +133,10 @@ class Disk:
         self.may_be_slow: Callable[[], bool] = lambda: True
         """Whether reads have waited lately. If not, reading more of a file than one block only costs time."""
         self.kept: list[Kept] = []
-        self.settles = False
-        """Whether the next commit settles some pages."""
         self.mark: Callable[[bool], Changes] = lambda has_pages: {}
         """Returns what tells older versions whether there are pages, which they would overlook."""
         self.deferred = Deferred(tuning.many)
-        self.deferred.load(page for _, page in self._stored_walk(PAGES, b"%c" % (PAGES[0] + 1)))
+        self.deferred.load(page for _, page in self.area(PAGES).walk())
 
     @property
     def cells_bytes(self) -> int:
@@ -145,7 +153,7 @@ class Disk:
     @property
     def is_pending(self) -> bool:
         """Whether there is anything to commit."""
-        return bool(self.written or self.doomed or self._wiped or self.gone or self.settles)
+        return bool(self.written or self.doomed or self._wiped or self.gone)
 
     @property
     def is_damaged(self) -> bool:
@@ -163,14 +171,16 @@ class Disk:
         error.is_body_changed = any([key.startswith(prefix[:-1]) for prefix in self.written if prefix[1:]])
         return error
 
-    def commit(self, put_more: Callable[[WriteBatch], None] | None = None) -> bool:
-        """Write all pending changes, and what `put_more` adds, as one batch. Return whether it succeeded."""
+    def commit(self, put_more: Callable[[WriteBatch], None] | None = None, *, settles: bool = False) -> bool:
+        """Write all pending changes, and what `put_more` adds, as one batch. Return whether it succeeded.
+
+        If it `settles`, the batch also has the keys of some deferred pages."""
         if self.error is not None:
             return False
-        if put_more is None and not self.is_pending:
+        if put_more is None and not (settles or self.is_pending):
             return True
         try:
-            batch = self._batch(put_more)
+            batch = self._batch(put_more, settles)
             self._last_bytes = batch.size_in_bytes()
             self.database.write(batch)
         except Exception as why:
@@ -184,7 +194,6 @@ class Disk:
         self.commits += 1
         self.sequence = self.database.latest_sequence_number()
         self.deferred.committed()
-        self.settles = False
         for kept in self.kept:
             if (area := self.written.get(kept.prefix)) is not None:
                 kept.written(area.pending)
@@ -196,7 +205,7 @@ class Disk:
         self.gone.clear()
         self.at_hand.clear()
 
-    def _batch(self, put_more: Callable[[WriteBatch], None] | None) -> WriteBatch:
+    def _batch(self, put_more: Callable[[WriteBatch], None] | None, settles: bool) -> WriteBatch:
         batch = WriteBatch(raw_mode=True)
         deferred = self.deferred
         for area in self.written.values():
@@ -211,7 +220,7 @@ class Disk:
         for lower, upper in self.doomed + self._wiped:
             self._delete(batch, lower, upper)
         if deferred.is_in_use:
-            changes, has_pages = deferred.to_write(settles=self.settles)
+            changes, has_pages = deferred.to_write(settles=settles)
             _put_all(batch, changes)
             _put_all(batch, self.mark(has_pages))
         return batch
@@ -228,15 +237,11 @@ class Disk:
     def _hide_wiped(self) -> None:
         """Delete a range key by key, because keys in it may soon be written again."""
         for lower, upper in self._wiped:
-            self.gone += [key for key, _ in self._committed(lower, upper)]
+            self.gone += [key for key, _ in self.database.items(False, lower, options(upper, CHUNK_MAX))]
         self._wiped.clear()
         for key in self.gone:
             self.area(prefix_of(key)).put(key, None)
         self.gone.clear()
-
-    def _committed(self, lower: bytes, upper: bytes) -> Iterator[Pair]:
-        pairs: Iterator[Pair] = self.database.items(from_key=lower, read_opt=options(upper, CHUNK_MAX))
-        return pairs
 
     def get(self, key: bytes) -> bytes | None:
         """Return the committed value of `key`. Raises UnreadableError."""
@@ -253,42 +258,37 @@ class Disk:
             raise self.unreadable(key, why) from None
         return found
 
-    def pairs(self, lower: bytes, upper: bytes, limit: int, *, reverse: bool = False) -> list[Pair]:
-        """Return up to `limit` committed pairs from one end of a range. Raises UnreadableError."""
+    def chunk(self, lower: bytes, upper: bytes, limit: int, reverse: bool = False) -> Chunk:
+        """Return about `limit` committed pairs from one end of a range. Raises UnreadableError."""
         for kept in self.kept:
-            if (pairs := kept.between(lower, upper, limit, reverse=reverse)) is not None:
-                return pairs
+            if (chunk := kept.chunk(lower, upper, limit, reverse)) is not None:
+                return chunk
+        pairs, edge, size = self._stored(lower, upper, limit, reverse)
         if self.deferred.used and self.deferred.covers(lower, upper):
-            stored = self._stored_walk(lower, upper, limit, reverse)
+            lower, upper = (edge, upper) if reverse else (lower, edge)
             changes = self.deferred.changes(lower, upper, reverse=reverse)
-            return [*islice(overlaid(stored, changes, reverse=reverse), limit)]
-        pairs = self._stored(lower, upper, limit, reverse)
+            return merged((pairs, edge), changes, limit, reverse)
         if len(self.at_hand) < _AT_HAND_MAX:
-            self.at_hand.update([pair for pair in pairs if len(pair[1]) < _AT_HAND_BYTES])
-        return pairs
+            are_short = size < _AT_HAND_BYTES * len(pairs)
+            self.at_hand.update(
+                pairs if are_short else [one for one in pairs if len(one[1]) < _AT_HAND_BYTES]
+            )
+        return pairs, edge
 
-    def _stored_walk(
-        self, lower: bytes, upper: bytes, limit: int = FIRST_CHUNK, reverse: bool = False
-    ) -> Iterator[Pair]:
-        while len(pairs := self._stored(lower, upper, limit, reverse)) == limit:
-            yield from pairs
-            lower, upper = (lower, pairs[-1][0]) if reverse else (pairs[-1][0] + b"\0", upper)
-            limit = max(limit, FIRST_CHUNK)
-        yield from pairs
-
-    def _stored(self, lower: bytes, upper: bytes, limit: int, reverse: bool) -> list[Pair]:
+    def _stored(self, lower: bytes, upper: bytes, limit: int, reverse: bool) -> tuple[list[Pair], bytes, int]:
+        """Return a chunk of the database, and the bytes of its values."""
         self.before_read()
-        pairs: list[Pair]
-        cursor, pairs = self.database.iter(options(upper, limit if self.may_be_slow() else 0)), []
+        pairs: list[Pair] = []
+        cursor, size = self.database.iter(options(upper, limit if self.may_be_slow() else 0)), 0
         try:
             if reverse:
                 cursor.seek_to_last()
             else:
                 cursor.seek(lower)
-            while (key := cursor.key()) is not None and key >= lower:
-                pairs.append((key, cursor.value()))
-                if len(pairs) == limit:
-                    break
+            while (key := cursor.key()) is not None and not (reverse and key < lower):
+                pairs.append((key, value := cursor.value()))
+                if (size := size + len(value)) >= _CHUNK_BYTES or len(pairs) == limit:
+                    return pairs, edge_after(key, reverse), size
                 if reverse:
                     cursor.prev()
                 else:
@@ -298,7 +298,7 @@ class Disk:
             raise self.unreadable(lower, why) from None
         finally:
             del cursor  # or an exception would keep it
-        return pairs
+        return pairs, lower if reverse else upper, size
 
     def read_ahead(self, ranges: Iterable[Range | None], room: int) -> Generator[None, None, None]:
         """Bring up to `room` bytes of ranges into RocksDB's cache. Yield wherever it may have waited.
@@ -372,14 +372,13 @@ class Disk:
     def wipe(self, lower: bytes, upper: bytes) -> None:
         """Delete the committed keys with lower <= key < upper. The caller must not read them before the
         next commit."""
-        keys = None
         with suppress(UnreadableError):
-            keys = [key for key, _ in self.pairs(lower, upper, _RANGE_FROM)]
-        if keys is None or len(keys) == _RANGE_FROM:
-            self._wiped.append((lower, upper))
-            self.hollow.append((lower, upper))
-        else:
-            self.gone += keys
+            pairs, edge = self.chunk(lower, upper, _RANGE_FROM)
+            if edge == upper:
+                self.gone += [key for key, _ in pairs]
+                return
+        self._wiped.append((lower, upper))
+        self.hollow.append((lower, upper))
 
     def close(self) -> None:
         """Commit, sync and close the database."""
@@ -531,72 +530,35 @@ class Area:
         """Like `walk`, one chunk at a time."""
         lower, upper = max(lower, self.prefix), self.upper if upper is None else min(upper, self.upper)
         limit = min(first, CHUNK_MAX)
-        while pairs := self._chunk(lower, upper, limit, reverse):
-            is_last = len(pairs) < limit and not (self.pending or self.cuts)
-            yield pairs
-            if is_last:
-                return
-            if reverse:
-                upper = pairs[-1][0]
-            else:
-                lower = pairs[-1][0] + b"\0"
-            sizes = [len(value) for _, value in pairs[:: 1 + len(pairs) // FIRST_CHUNK]]
-            limit = min(limit * GROWTH, CHUNK_MAX, 1 + len(sizes) * _CHUNK_BYTES // (sum(sizes) + 1))
+        while lower < upper:
+            pairs, edge = self.disk.chunk(lower, upper, limit, reverse)
+            if self.cuts:
+                pairs = [pair for pair in pairs if not self.is_cut(pair[0])]
+            if self.pending:
+                changes = self._changes(edge, upper, True) if reverse else self._changes(lower, edge, False)
+                pairs, edge = merged((pairs, edge), changes, limit, reverse)
+            if pairs:
+                yield pairs
+            lower, upper = (lower, edge) if reverse else (edge, upper)
+            limit = min(limit * GROWTH, CHUNK_MAX)
 
-    def _chunk(self, lower: bytes, upper: bytes, limit: int, reverse: bool) -> list[Pair]:
-        """Return some pairs from one end of a range; an empty list if there are none."""
-        while True:
-            stored = self.disk.pairs(lower, upper, limit, reverse=reverse)
-            near = self._near(lower, upper, limit, reverse) if self.pending else []
-            if not (near or self.cuts):
-                return stored
-            # A source that gave `limit` keys may have more, so only keys up to its last one can be merged.
-            ends = [stored[-1][0]] if len(stored) == limit else []
-            ends += [near[-1]] if len(near) == limit else []
-            if not ends:
-                return self._merged(stored, near, lower, upper, reverse)
-            if reverse:
-                following = max(ends)
-                merged = self._merged(stored, near, following, upper, reverse)
-                upper = following
-            else:
-                following = min(ends) + b"\0"
-                merged = self._merged(stored, near, lower, following, reverse)
-                lower = following
-            if merged:
-                return merged
-
-    def _near(self, lower: bytes, upper: bytes, limit: int, reverse: bool) -> list[bytes]:
-        """Return up to `limit` pending keys from one end of a range."""
-        if len(self.pending) <= _FEW:
-            return sorted([key for key in self.pending if lower <= key < upper], reverse=reverse)[:limit]
+    def _changes(self, lower: bytes, upper: bytes, reverse: bool) -> Iterable[Change]:
+        """Return the pending changes in a range, in order."""
+        pending = self.pending
+        if len(pending) <= _FEW:
+            return sorted([(key, pending[key]) for key in pending if lower <= key < upper], reverse=reverse)
         if self._order is None:
-            self._order = SortedList(self.pending)
-        return list(islice(self._order.irange(lower, upper, (True, False), reverse), limit))
-
-    def _merged(
-        self, stored: list[Pair], near: list[bytes], lower: bytes, upper: bytes, reverse: bool
-    ) -> list[Pair]:
-        merged: dict[bytes, bytes | None] = dict(stored)
-        merged.update([(key, None) for key in merged if self.is_cut(key)] if self.cuts else ())
-        merged.update([(key, self.pending[key]) for key in near])
-        found = [(key, value) for key, value in merged.items() if value is not None and lower <= key < upper]
-        return sorted(found, reverse=reverse)
-
-    def _drop_each(self, lower: bytes, upper: bytes) -> bool:
-        """Delete a range key by key. Return False if it is damaged, so that it must go without being read."""
-        try:
-            for key, _ in self.walk(lower, upper):
-                self.put(key, None)
-        except UnreadableError:
-            return False
-        return True
+            self._order = SortedList(pending)
+        return ((key, pending[key]) for key in self._order.irange(lower, upper, (True, False), reverse))
 
     def drop(self, size: int, lower: bytes = b"", upper: bytes | None = None) -> None:
         """Delete a range with about `size` keys. The caller must not use them before the next commit."""
         lower, upper = max(lower, self.prefix), self.upper if upper is None else upper
-        if not size or (size < _RANGE_FROM and self._drop_each(lower, upper)):
-            return
+        if size < _RANGE_FROM:
+            with suppress(UnreadableError):  # a damaged range goes without being read
+                for key, _ in self.walk(lower, upper) if size else ():
+                    self.put(key, None)
+                return
         self.disk.doomed.append((lower, upper))
         if size >= _HOLLOW_FROM:
             self.disk.hollow.append((lower, upper))

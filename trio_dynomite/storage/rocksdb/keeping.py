@@ -75,9 +75,11 @@ class Keeping:
         if isinstance(use, list):
             yield from self._cells(body.cells, use)
             return
-        is_one_walk = isinstance(use, Search) and not use.is_backwards
         for part in ranges_of(body, Places(0, ALL) if isinstance(use, Draws) else use, None):
-            if is_one_walk or (part.limit >= self.disk.tuning.many and not part.reverse):
+            if isinstance(use, Search):  # those of a transaction often begin at the same end
+                is_kept = any([one.lower <= part.lower and part.upper <= one.upper for one in self._kept])
+                yield from [None] if is_kept else self._range(part)
+            elif part.limit >= self.disk.tuning.many and not part.reverse:
                 yield from self._range(part)
             elif self.disk.may_be_slow():
                 yield part
@@ -95,10 +97,9 @@ class Keeping:
         kept = self._kept[-1] if goes_on else self._new(part.lower, part.lower)
         left = part.limit
         while left >= 0 and kept.upper < part.upper and self._may_add(kept):
-            pairs = self.disk.pairs(kept.upper, part.upper, _PAIRS_A_STEP)
+            pairs, kept.upper = self.disk.chunk(kept.upper, part.upper, _PAIRS_A_STEP)
             kept.pairs += pairs
             kept.values.update(pairs)
-            kept.upper = pairs[-1][0] + b"\0" if len(pairs) == _PAIRS_A_STEP else part.upper
             kept.used += sum([_PAIR_BYTES + len(key) + len(value) for key, value in pairs])
             left -= len(pairs)
             yield None

@@ -7,7 +7,7 @@ from bisect import bisect_left
 
 from attrs import define, field
 
-from trio_dynomite.storage.rocksdb.deferred import Changes, Pair
+from trio_dynomite.storage.rocksdb.deferred import Changes, Chunk, Pair, edge_after
 
 _CHANGES_MAX = 256
 """Inserting more would take longer than the read that it saves."""
@@ -33,15 +33,16 @@ class Kept:
         """Return the value of a key, if it is known."""
         return self.values.get(key, None if self.lower <= key < self.upper else default)
 
-    def between(self, lower: bytes, upper: bytes, limit: int, *, reverse: bool) -> list[Pair] | None:
-        """As `Disk.pairs`; None if it does not know enough."""
-        has_lower, has_upper = self.lower <= lower < self.upper, self.lower < upper <= self.upper
-        if not (has_upper if reverse else has_lower):
+    def chunk(self, lower: bytes, upper: bytes, limit: int, reverse: bool) -> Chunk | None:
+        """As `Disk.chunk`, as far as it knows; None if it lacks that end."""
+        if not (self.lower < upper <= self.upper if reverse else self.lower <= lower < self.upper):
             return None
         start, stop = bisect_left(self.pairs, (lower,)), bisect_left(self.pairs, (upper,))
-        if stop - start >= limit:
-            return self.pairs[stop - limit : stop][::-1] if reverse else self.pairs[start : start + limit]
-        return self.pairs[start:stop][:: -1 if reverse else 1] if has_lower and has_upper else None
+        if stop - start > limit:
+            pairs = self.pairs[stop - limit : stop][::-1] if reverse else self.pairs[start : start + limit]
+            return pairs, edge_after(pairs[-1][0], reverse)
+        pairs = self.pairs[start:stop]
+        return (pairs[::-1], max(lower, self.lower)) if reverse else (pairs, min(upper, self.upper))
 
     def cut(self, lower: bytes, upper: bytes) -> None:
         """Note that a range is deleted."""

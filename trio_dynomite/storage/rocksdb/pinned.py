@@ -4,14 +4,25 @@ An iterator of RocksDB sees no later commit. The pending changes of this turn ar
 is the list of the deferred pages.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from copy import copy
+from heapq import merge
 from itertools import islice
+from operator import itemgetter
 from typing import Any
 
 from trio_dynomite.errors import UnreadableError
-from trio_dynomite.storage.rocksdb.deferred import Pair, overlaid
+from trio_dynomite.storage.rocksdb.deferred import Change, Pair
 from trio_dynomite.storage.rocksdb.disk import Area, Range, options
+
+
+def _overlaid(pairs: Iterable[Pair], changes: Iterable[Change], *, reverse: bool) -> Iterator[Pair]:
+    """Iterate over pairs with some changes. Both are in order."""
+    last = None
+    for key, value in merge(changes, pairs, key=itemgetter(0), reverse=reverse):
+        if key != last and value is not None:
+            yield key, value
+        last = key
 
 
 class Pinned:
@@ -25,11 +36,11 @@ class Pinned:
         )
         if area.disk.deferred.covers(lower, upper):
             changes = area.disk.deferred.copy().changes(lower, upper, reverse=reverse)
-            self._pairs = overlaid(self._pairs, changes, reverse=reverse)
+            self._pairs = _overlaid(self._pairs, changes, reverse=reverse)
         changed, now = {key: value for key, value in area.pending.items() if lower <= key < upper}, copy(area)
         if changed or now.cuts:
             kept = (pair for pair in self._pairs if not now.is_cut(pair[0]))
-            self._pairs = overlaid(kept, sorted(changed.items(), reverse=reverse), reverse=reverse)
+            self._pairs = _overlaid(kept, sorted(changed.items(), reverse=reverse), reverse=reverse)
         area.disk.pins.add(self)
 
     def __iter__(self) -> Iterator[list[Pair]]:

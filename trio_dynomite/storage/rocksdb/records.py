@@ -289,8 +289,8 @@ class Book:
             self._misshapen.add(name)
         return data
 
-    def commit(self) -> None:
-        """Write the changes of the turn as one batch, and make room in the cache."""
+    def commit(self, *, settles: bool = False) -> None:
+        """Write the changes of the turn as one batch (`Disk.commit`), and make room in the cache."""
         self.write()
         if self._misshapen:
             for name in sorted(self._misshapen):
@@ -299,7 +299,8 @@ class Book:
             self.write()
             self._misshapen.clear()
         self.tallies.write()
-        if (self.journal.touched or self._disk.is_pending) and self._disk.commit(self.journal.put_into):
+        is_due = settles or self.journal.touched or self._disk.is_pending
+        if is_due and self._disk.commit(self.journal.put_into, settles=settles):
             self.journal.committed()
         self._disk.recent.trim()
         self.cache.trim(self._disk.cells_bytes)

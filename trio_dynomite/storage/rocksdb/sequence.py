@@ -73,7 +73,7 @@ class DiskSequence:
         return [Range(*keys, len(span))] if len(span) > _AHEAD_MAX else []
 
     def searched(self, use: Search) -> Iterator[Range]:
-        """Iterate over what a search reads, in the same chunks. Each depends on the one before."""
+        """Iterate over what a search reads, in whole chunks. Each part depends on the one before."""
         found: list[int] = []
         depth, step = 0, _CHUNK if use.is_backwards else FIRST_CHUNK
         while depth < min(len(self), use.within) and len(found) < use.number:
@@ -83,7 +83,9 @@ class DiskSequence:
             elements = enumerate(self._between(first, first + step), first - self.head)
             matches = [index for index, element in elements if element == use.element]
             found += matches[::-1] if use.is_backwards else matches
-            depth, step = depth + step, _CHUNK if use.is_backwards else min(step * GROWTH, CHUNK_MAX)
+            depth += step
+            # Backwards, each part is kept by itself (`keeping.py`), so they grow with the depth to stay few.
+            step = _CHUNK * (1 + depth // _CHUNK // 4) if use.is_backwards else min(step * GROWTH, CHUNK_MAX)
         if use.shifts and depth < len(self):
             yield from self.shifted(found[: use.number])
 

@@ -324,8 +324,7 @@ class RocksStore(Store):
     def commit(self) -> None:
         """Write the changes of the turn in one batch, and begin to fetch what it lacked."""
         self._book.fetcher.end_turn()
-        self.disk.settles = bool(self.disk.deferred.used) and not self.is_congested
-        self._commit()
+        self._commit(settles=bool(self.disk.deferred.used) and not self.is_congested)
         if self.disk.abandoned is not None:
             raise self.disk.abandoned
         if self._syncs_in_turn:
@@ -363,14 +362,14 @@ class RocksStore(Store):
         self.health.on_unreadable(error)
         self.disk.abandon(error)
 
-    def _commit(self) -> None:
+    def _commit(self, *, settles: bool = False) -> None:
         if self.disk.abandoned is not None:
             return
         if not self._has_numbered and self.is_numbered:
             self._has_numbered = True
             self.disk.area(_DATABASES).put(_DATABASES, b"")
         try:
-            self._book.commit()
+            self._book.commit(settles=settles)
         except UnreadableError as error:
             self.abandon_turn(error)
         self.writes = self._book.writes
@@ -453,8 +452,7 @@ class RocksStore(Store):
         """Write everything and close the database."""
         self.fetcher.ranges.stop()
         while self.disk.deferred.used and self.disk.error is None:
-            self.disk.settles = True
-            self._commit()
+            self._commit(settles=True)
         self._journal.close()
         self._commit()
         self.disk.close()

@@ -36,7 +36,7 @@ def waited_for(monkeypatch: pytest.MonkeyPatch) -> list[bytes]:
     """The keys of bodies that a turn has read before a thread did."""
     waited: list[bytes] = []
     cached: set[tuple[Disk, bytes]] = set()
-    arrived, get, pairs = Fetcher.arrived, Area.get, Disk.pairs
+    arrived, get, chunk = Fetcher.arrived, Area.get, Disk.chunk
 
     def note_batch(fetcher: Fetcher, batch: Batch, *rest: Any) -> Any:
         cached.update([(fetcher.disk, name) for name in batch.names])
@@ -55,8 +55,8 @@ def waited_for(monkeypatch: pytest.MonkeyPatch) -> list[bytes]:
         return get(area, key)
 
     def note_range(disk: Disk, lower: bytes, *rest: Any, **options: Any) -> Any:
-        found = pairs(disk, lower, *rest, **options)
-        waited.extend([key for key, _ in found if key[:1] == BODIES and (disk, key) not in cached])
+        found = chunk(disk, lower, *rest, **options)
+        waited.extend([key for key, _ in found[0] if key[:1] == BODIES and (disk, key) not in cached])
         return found
 
     monkeypatch.setattr(sequence, "_NEAR_BYTES", 0)  # here, each key has a block of its own
@@ -64,7 +64,7 @@ def waited_for(monkeypatch: pytest.MonkeyPatch) -> list[bytes]:
     monkeypatch.setattr(Fetcher, "arrived", note_batch)
     monkeypatch.setattr(slow_disk.SlowDisk, "peek", peek)
     monkeypatch.setattr(Area, "get", note_key)
-    monkeypatch.setattr(Disk, "pairs", note_range)
+    monkeypatch.setattr(Disk, "chunk", note_range)
     return waited
 
 
@@ -73,20 +73,22 @@ def unread(monkeypatch: pytest.MonkeyPatch) -> list[bytes]:
     """The keys that a walk has found before they were read ahead. Every step of that waits."""
     found: list[bytes] = []
     cached: set[tuple[Disk, bytes]] = set()
-    read_ahead, pairs = Disk.read_ahead, Disk.pairs
+    read_ahead, chunk = Disk.read_ahead, Disk.chunk
 
     def note_ahead(disk: Disk, ranges: Iterable[Range], room: int) -> Iterator[None]:
         for one in filter(None, ranges):
             yield from read_ahead(disk, [one], room)
-            cached.update([(disk, key) for key, _ in pairs(disk, *one[:3], reverse=one.reverse)])
+            cached.update([(disk, key) for key, _ in chunk(disk, *one)[0]])
 
     def note_walk(disk: Disk, *range_: Any, **options: Any) -> Any:
-        walked = pairs(disk, *range_, **options)
-        found.extend([key for key, _ in walked if key[:1] in (BODIES, RECORDS) and (disk, key) not in cached])
+        walked = chunk(disk, *range_, **options)
+        found.extend(
+            [key for key, _ in walked[0] if key[:1] in (BODIES, RECORDS) and (disk, key) not in cached]
+        )
         return walked
 
     monkeypatch.setattr(slow_disk, "_WAITS", 1)
     monkeypatch.setattr(Verifier, "step", lambda verifier, now_s: None)
     monkeypatch.setattr(Disk, "read_ahead", note_ahead)
-    monkeypatch.setattr(Disk, "pairs", note_walk)
+    monkeypatch.setattr(Disk, "chunk", note_walk)
     return found

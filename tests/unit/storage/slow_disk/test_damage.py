@@ -103,7 +103,7 @@ def test_key_listing_fails_at_a_damaged_block_and_the_node_goes_on(
     simulation = a_cluster([1], has_core=True)
     sent(simulation, "SET {b}k v", "SELECT 1", "SET k v")
     simulation.run_for(0.3)
-    monkeypatch.setattr(Disk, "pairs", Mock(side_effect=UnreadableError("Corruption")))
+    monkeypatch.setattr(Disk, "chunk", Mock(side_effect=UnreadableError("Corruption")))
 
     replies = sent(simulation, words.format(store_of(simulation).slot_of(b"b")), "PING")
     simulation.run_for(1)
@@ -162,12 +162,12 @@ def test_a_write_that_damage_interrupts_is_neither_stored_nor_sent(
     monkeypatch.setattr(slow_disk, "_FAILS", "SMOVE" in words)  # or a thread would bring the member
     if "MSET" in words:
         make_unreadable(monkeypatch, store, keys[0])
-    stored = store.disk.pairs(b"B", b"S", 1000)  # bodies and headers
+    stored = store.disk.chunk(b"B", b"S", 1000)  # bodies and headers
     sent(simulation, words.format(tag))
     with pytest.raises(UnreadableError):
         simulation.run_for(1)
 
-    assert store.disk.pairs(b"B", b"S", 1000) == stored
+    assert store.disk.chunk(b"B", b"S", 1000) == stored
     assert [replica.digest_of(keys) for replica in others] == digests
 
 
@@ -190,15 +190,15 @@ def test_expiry_continues_past_a_damaged_block_of_the_expiry_index(monkeypatch: 
     simulation = a_cluster([1], has_core=True)
     sent(simulation, "SET early v PX 500", "SET late v PX 2000")
     simulation.run_for(0.3)
-    store, pairs = store_of(simulation), Disk.pairs
-    ((damaged, _),) = store.disk.pairs(b"E", b"F", 1)
+    store, chunk = store_of(simulation), Disk.chunk
+    ((damaged, _),) = store.disk.chunk(b"E", b"F", 1)[0]
 
     def fail(disk: Disk, lower: bytes, upper: bytes, *more: Any, **options: Any) -> Any:
         if lower <= damaged < upper:
             raise UnreadableError("Corruption")
-        return pairs(disk, lower, upper, *more, **options)
+        return chunk(disk, lower, upper, *more, **options)
 
-    monkeypatch.setattr(Disk, "pairs", fail)
+    monkeypatch.setattr(Disk, "chunk", fail)
     simulation.run_for(3)
 
     assert (len(store.expiry_index), troubles(simulation)) == (1, {"disk_damaged"})
@@ -233,11 +233,11 @@ def test_replica_comparison_is_aborted_when_it_hits_disk_damage_after_a_fetch(
     disk, failures = store_of(simulation, [*simulation.nodes][damaged]).disk, []
 
     def fail_once(*range_: Any, **options: Any) -> Any:
-        monkeypatch.delattr(disk, "pairs")
+        monkeypatch.delattr(disk, "chunk")
         failures.append(range_)
         raise UnreadableError("Corruption")
 
-    disk.pairs = fail_once  # type: ignore[method-assign]
+    disk.chunk = fail_once  # type: ignore[method-assign]
     if (work, damaged) == ("sync", 0):  # it could never finish, so the node ends
         here.cluster.syncs.copy_again(peer, [slot])
         with pytest.raises(UnreadableError):

@@ -9,6 +9,7 @@ from tests.rocks import faults
 from tests.unit.storage.slow_disk.subject import a_cluster, sent, store_of
 from trio_dynomite.model import Level
 from trio_dynomite.storage.rocksdb.disk import Disk
+from trio_dynomite.storage.rocksdb.keeping import Keeping
 from trio_dynomite.storage.verify import Verifier
 from trio_dynomite.testing import slow_disk
 
@@ -32,6 +33,8 @@ COMMANDS = [
     ("s", "SORT k STORE {k}2", SIZE),
     ("h", "HDEL k " + NUMBERS, SIZE),
     ("l", "LREM k 0 a", SIZE // 2),
+    ("l", "LREM k -700 a", 700),
+    ("l", "LPOS k a RANK -750", 0),
     ("x", "XTRIM k MAXLEN 10", SIZE - 10),
     *[(kind, "RENAME k {k}2", b"OK") for kind in "hlx"],
 ]
@@ -43,15 +46,15 @@ def read_in_turns(monkeypatch, has_core):
     counts, turns, stored = Counter(), Counter(), Disk._stored
 
     def count(disk, *part):
-        pairs = stored(disk, *part)
-        counts[disk, turns[disk]] += len(pairs)
-        return pairs
+        chunk = stored(disk, *part)
+        counts[disk, turns[disk]] += len(chunk[0])
+        return chunk
 
     def get(disk, key, get=Disk.get):
         counts[disk, turns[disk]] += not any(kept.get(key, b"?") != b"?" for kept in disk.kept)
         return get(disk, key)
 
-    monkeypatch.setattr(slow_disk, "_TUNING", evolve(slow_disk._TUNING, many=256))
+    monkeypatch.setattr(slow_disk, "_TUNING", evolve(slow_disk._TUNING, many=280))
     monkeypatch.setattr(slow_disk, "_WAITS", 1)
     monkeypatch.setattr(Verifier, "step", lambda verifier, now_s: None)
     monkeypatch.setattr(Disk, "_stored", count)
@@ -98,3 +101,17 @@ def test_a_copy_has_what_others_wrote_while_its_source_was_read(has_core):
     simulation.run_for(5)
     (members,) = replies
     assert (members[:5], members[-1], len(members)) == ([b"first", b"0", b"1", b"2", b"4"], b"5", SIZE)
+
+
+@pytest.mark.usefixtures("read_in_turns")
+@pytest.mark.parametrize("rank", [1, -1])
+def test_the_searches_of_a_transaction_share_what_is_kept(has_core, monkeypatch, rank):
+    simulation, made, new = a_cluster([1], has_core), [], Keeping._new
+    sent(simulation, *FILL["l"])
+    simulation.run_for(5)
+    monkeypatch.setattr(Keeping, "_new", lambda *args: made.append(args) or new(*args))
+
+    replies = sent(simulation, "MULTI", *[f"LPOS k a RANK {rank}"] * 50, "EXEC")
+    simulation.run_for(5)
+
+    assert (replies[-1], len(made)) == ([0 if rank > 0 else SIZE - 2] * 50, 1)
