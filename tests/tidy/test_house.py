@@ -62,6 +62,14 @@ def test_only_the_horizon_applies_the_gc_horizons_of_other_nodes() -> None:
     }
 
 
+def test_no_function_is_used_that_a_build_of_python_for_linux_may_lack() -> None:
+    """These need a newer C library than conda-forge's and other portable builds are made with."""
+    names = (
+        "pidfd_[a-z_]+|P_PIDFD|memfd_create|copy_file_range|getrandom|p(read|write)v|timerfd_[a-z_]+|setns"
+    )
+    assert not modules_with(rf"\b(os|signal)\.({names})\b")
+
+
 def test_every_module_has_a_docstring() -> None:
     silent = [
         str(module.path)

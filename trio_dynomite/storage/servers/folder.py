@@ -83,10 +83,10 @@ class ServerFolder:
             return -1
         return fd
 
-    def holders(self) -> list[int]:
-        """Return the processes that have the server's lock open."""
+    def holders(self, among: list[int] | None = None) -> list[int]:
+        """Return the processes that have the server's lock open, of these or of all."""
         wanted = (self.path / "server.lock").stat()
-        found = [int(entry) for entry in os.listdir("/proc") if entry.isdigit()]
+        found = [int(entry) for entry in os.listdir("/proc") if entry.isdigit()] if among is None else among
         return [pid for pid in found if pid != os.getpid() and _has_open(pid, wanted)]
 
 

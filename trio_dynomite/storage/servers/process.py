@@ -2,8 +2,8 @@
 
 The kernel kills it when the node dies (PR_SET_PDEATHSIG). That depends on the thread that started it, so the
 main thread does, where Trio runs. A small Python process sets the signal and then becomes the server: running
-code between fork and exec would cost a large node a copy of its page tables. Its end is detected with a
-pidfd, which cannot refer to another process.
+code between fork and exec would cost a large node a copy of its page tables. A thread waits for its end,
+since some builds of Python lack pidfds, and some kernels and sandboxes refuse them.
 """
 
 import os
@@ -11,12 +11,14 @@ import signal
 import subprocess
 import sys
 from collections.abc import Sequence
+from contextlib import suppress
 
 import trio
-from attrs import define, field
+from attrs import define
 
 from trio_dynomite.storage.servers.folder import ServerFolder
 
+_LOOK_S = 0.02
 _BECOME = """
 import ctypes, os, signal, sys
 ctypes.CDLL(None).prctl(1, int(signal.SIGKILL), 0, 0, 0)
@@ -31,10 +33,6 @@ class ServerProcess:
     """A running server."""
 
     process: "subprocess.Popen[bytes]"
-    _pidfd: int = field(init=False)
-
-    def __attrs_post_init__(self) -> None:
-        self._pidfd = os.pidfd_open(self.process.pid)
 
     @property
     def pid(self) -> int:
@@ -57,7 +55,12 @@ class ServerProcess:
     async def wait(self) -> None:
         """Wait for its end."""
         while self.is_running:
-            await trio.lowlevel.wait_readable(self._pidfd)
+            await trio.to_thread.run_sync(self._block, abandon_on_cancel=True)
+
+    def _block(self) -> None:
+        """Only `is_running` reaps it, so no signal can reach another process with its id."""
+        with suppress(ChildProcessError):
+            os.waitid(os.P_PID, self.pid, os.WEXITED | os.WNOWAIT)
 
     def kill(self) -> None:
         """Kill it."""
@@ -66,14 +69,11 @@ class ServerProcess:
     async def stop(self, grace_s: float) -> None:
         """Stop it in order; kill it after `grace_s`. Cannot be cancelled."""
         with trio.CancelScope(shield=True):
-            try:
-                self.process.terminate()
-                with trio.move_on_after(grace_s):
-                    await self.wait()
-                self.process.kill()
+            self.process.terminate()
+            with trio.move_on_after(grace_s):
                 await self.wait()
-            finally:
-                os.close(self._pidfd)
+            self.process.kill()
+            await self.wait()
 
 
 def start(program: str, arguments: Sequence[str], folder: ServerFolder, lock: int) -> ServerProcess:
@@ -97,30 +97,11 @@ def start(program: str, arguments: Sequence[str], folder: ServerFolder, lock: in
 async def end_others(folder: ServerFolder, grace_s: float) -> list[int]:
     """End the processes that an earlier run has left in this directory. Return their ids."""
     pids = folder.holders()
-    pidfds = [fd for pid in pids if (fd := _opened(pid)) >= 0]
-    try:
-        for sent in (signal.SIGTERM, signal.SIGKILL):
-            for fd in pidfds:
-                _send(fd, sent)
-            with trio.move_on_after(grace_s):
-                for fd in pidfds:
-                    await trio.lowlevel.wait_readable(fd)
-                break
-    finally:
-        for fd in pidfds:
-            os.close(fd)
+    for sent in (signal.SIGTERM, signal.SIGKILL):
+        for pid in folder.holders(pids):  # just before the signal, since an id may pass to another process
+            with suppress(OSError):  # it has gone meanwhile
+                os.kill(pid, sent)
+        with trio.move_on_after(grace_s):
+            while folder.holders(pids):
+                await trio.sleep(_LOOK_S)
     return pids
-
-
-def _opened(pid: int) -> int:
-    try:
-        return os.pidfd_open(pid)
-    except OSError:  # it has gone meanwhile
-        return -1
-
-
-def _send(pidfd: int, sent: signal.Signals) -> None:
-    try:
-        signal.pidfd_send_signal(pidfd, sent)
-    except OSError:
-        pass
