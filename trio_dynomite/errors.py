@@ -89,3 +89,18 @@ class DamagedFile(MigrationError):  # noqa: N818 - names the problem
         super().__init__(f"{name}{', ' if name else ''}byte {offset:,}: {what}")
         self.what = what
         self.offset = offset
+
+
+def is_bug(error: Exception) -> bool:
+    """Whether an exception comes neither from the system nor from RocksDB, whose errors have no own type."""
+    return not isinstance(error, OSError | DynomiteError) and type(error) is not Exception
+
+
+def reason_of(error: Exception) -> str:
+    """Return why a job has failed, for whoever has asked for it. The log has more on a bug."""
+    return f"internal error ({type(error).__name__})" if is_bug(error) else str(error) or repr(error)
+
+
+def is_half_done(error: Exception) -> bool:
+    """Whether an exception has interrupted a change of records, so that its turn must not be stored."""
+    return isinstance(error, UnreadableError) and error.is_body_changed

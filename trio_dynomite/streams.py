@@ -78,7 +78,7 @@ class Background(io.TextIOBase):
                 continue
             try:
                 _write_all(self._fd, item.encode("utf-8", "backslashreplace"))
-            except OSError:  # the reader has gone, or the disk is full; it may recover
+            except Exception:  # the reader has gone, or the disk is full; without this thread, no log follows
                 self._failed += 1
             self._taken += len(item)
 

@@ -26,6 +26,8 @@ class Turn:
     """The wall clock, except that it never goes back. Deadlines between nodes are given by it."""
     spent_ms: int = 0
     """How long the turn has taken so far; 0 unless that is long."""
+    attempt: Callable[[str, Callable[[], object], Callable[[], None]], object] = lambda name, step, _: step()
+    """What `aside` calls. A node puts its rule for side jobs here (`node/services.py`)."""
     _soon: deque[Callable[[], None]] = field(factory=deque)
 
     def begin(self, now_ms: int, mono_s: float) -> tuple[float, float]:
@@ -54,6 +56,14 @@ class Turn:
     def soon(self, act: Callable[[], None]) -> None:
         """Call `act` in the next turn. Long work is done in slices this way."""
         self._soon.append(act)
+
+    def aside(
+        self, name: str, step: Callable[[], object], give_up: Callable[[], None] = lambda: None
+    ) -> None:
+        """Take a step of the side job `name`, which serves no requests. An exception does not end the node.
+
+        `give_up` is called if the step fails, and in its place during the backoff after a failure."""
+        self.attempt(name, step, give_up)
 
     def run_waiting(self) -> None:
         """Do what the last turn has left."""

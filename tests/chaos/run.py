@@ -24,7 +24,13 @@ from tests.chaos.relay import RelayLab
 from tests.chaos.wire import Client, LostError, Outcome
 from tests.released import run_released
 
-_MISTAKES = ("command.failed", "peer.protocol_error", "broke the peer protocol", "by a mistake in the node")
+_MISTAKES = (
+    "command.failed",
+    "peer.protocol_error",
+    "broke the peer protocol",
+    "by a mistake in the node",
+    "a side job has failed",
+)
 _CLIENTS_A_DATACENTER = 6
 _PAUSE_S = 0.02
 _START_S = 60.0

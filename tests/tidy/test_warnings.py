@@ -25,6 +25,7 @@ PROBLEMS = {
     "hints_unstored": ["hints.log_failed"],
     "home_taken": ["home.given_way"],
     "internal_errors": ["command.failed", "a connection was closed by a mistake in the node"],
+    "job_fails": ["a side job has failed"],
     "loss_accepted": ["data.given_up"],
     "members_unknown": ["members.alone"],
     "members_unstored": ["members.file_failed"],
@@ -66,8 +67,6 @@ REASONS = {
     ],
     "Whoever asked gets the error, and neither clients nor data are affected.": [
         "a request to the admin port failed",
-        "the admin port begins again after a mistake in the node",
-        "the configuration cannot be written",
     ],
     "It marks a gap in the log, and matters only to its reader. INFO counts the lines.": [
         "log lines were dropped: nobody read them, or the disk is full"

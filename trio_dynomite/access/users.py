@@ -120,6 +120,11 @@ class Users:
         now = {name: user.definition for name, user in self._known.items()}
         return [name for name in self._in_file | now if self._in_file.get(name) != now.get(name)]
 
+    @property
+    def unsaved_changes(self) -> int:
+        """The number of users whose last change ends with the last running node, as the file lacks it."""
+        return sum([one.definition != self._in_file.get(name) for name, one in self._changes.items()])
+
     def saved(self, users: Configured, since: int) -> None:
         """Note that CONFIG REWRITE has written these users into the file."""
         now = _defined(users)

@@ -175,6 +175,12 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             "Each has failed a command or closed a connection.",
             f"This is a bug: please report it. {_LOG}",
         ),
+        "job_fails": Advice(
+            WARNING,
+            "A side job of {name} fails",
+            "Failed: {raw_reason}. The node goes on serving, and tries again unless a client got the error.",
+            'Its log has the cause, at "a side job has failed". If that is a bug, please report it.',
+        ),
         # Clients
         "requests_fail": Advice(
             WARNING,
@@ -227,6 +233,14 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             "Their files differ in [access], so a login may work on only some nodes.",
             "Give all nodes the same file, and send them SIGHUP. To compare them:",
             "ACL LIST",
+        ),
+        "users_unsaved": Advice(
+            NOTICE,
+            "The file of {name} lacks the changes of {count} user{s}",
+            "Users and passwords that only commands have set are lost when all nodes stop, also with data on"
+            " disk.",
+            "Add them to [access] in every copy of the file, and send SIGHUP. Or run this on each machine:",
+            "CONFIG REWRITE",
         ),
         "functions_missing": Advice(
             WARNING,

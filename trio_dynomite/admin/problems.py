@@ -44,6 +44,7 @@ _GRACE_S = {
 _OF_HOMES = frozenset({"homes_unchosen", "home_unknown", "home_move_stuck", "home_taken"})
 _SHARED = _OF_HOMES | frozenset(
     {"rings_differ", "peers_behind", "slots_moving", "move_stuck", "nodes_refuse", "seeds_unmet"}
+    | {"users_unsaved"}
 )
 """Several nodes report the same problem: the worst is shown."""
 _DEPARTURES = frozenset({"nodes_leaving", "nodes_left"})

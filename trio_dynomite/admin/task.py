@@ -42,7 +42,7 @@ class Port(NamedTuple):
 
 @define(eq=False)
 class AdminTask:
-    """Serves HTTP on `admin_port` and `admin_tls_port`. Whatever goes wrong here, the node goes on."""
+    """Serves HTTP on `admin_port` and `admin_tls_port`."""
 
     observer: Observer
     drain: Callable[[], Awaitable[list[str]]]
@@ -62,17 +62,7 @@ class AdminTask:
         self.observer.server.troubles.reasons["admin_port_closed"] = lambda: "; ".join(self._closed.values())
         async with trio.open_nursery() as ports:
             for port in self.ports:
-                ports.start_soon(self._keep_serving, port)
-
-    async def _keep_serving(self, port: Port) -> None:
-        pause_s = _AGAIN_FIRST_S
-        while True:
-            try:
-                await self._serve(port)
-            except Exception as mistake:
-                log.error("the admin port begins again after a mistake in the node", exc_info=mistake)
-            await trio.sleep(pause_s)
-            pause_s = min(2 * pause_s, _AGAIN_MOST_S)
+                ports.start_soon(self._serve, port)
 
     async def _serve(self, port: Port) -> None:
         sock = await self._listen(port)
@@ -83,27 +73,24 @@ class AdminTask:
 
     async def _listen(self, port: Port) -> socket.socket:
         """Listen, and retry while that fails. Older configurations may name a port that is in use."""
-        pause_s, has_warned = _AGAIN_FIRST_S, False
-        address = port.address
+        pause_s, address = _AGAIN_FIRST_S, port.address
         while True:
             try:
                 sock = await _listening(*address)
             except OSError as why:
                 taken = why.errno == errno.EADDRINUSE
                 reason = f"another program has it; set {port.setting}" if taken else str(why.strerror or why)
-                self._closed[port.setting] = f"{endpoint(address)}: {reason}"
-                if not has_warned:
+                if port.setting not in self._closed:
                     log.warning(
                         "no admin port yet: it is tried again from time to time",
                         address=endpoint(address),
                         reason=reason,
                     )
-                has_warned = True
+                self._closed[port.setting] = f"{endpoint(address)}: {reason}"
                 await trio.sleep(pause_s)
                 pause_s = min(2 * pause_s, _AGAIN_MOST_S)
                 continue
-            if has_warned:
-                del self._closed[port.setting]
+            if self._closed.pop(port.setting, ""):
                 log.info("the admin port is served now", address=endpoint(address))
             return sock
 

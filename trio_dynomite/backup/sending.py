@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import shutil
 from collections.abc import Callable, Collection
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -20,9 +21,10 @@ from trio_dynomite.backup.uploading import Hashed, Upload
 from trio_dynomite.coordinator.catching_up import CatchUp
 from trio_dynomite.data.databases import commit_log_of
 from trio_dynomite.data.record import COUNTS, VALUE
-from trio_dynomite.errors import BackupError
+from trio_dynomite.errors import BackupError, is_bug, reason_of
 from trio_dynomite.protocol.calls import SendPart, SentPart
 from trio_dynomite.storage.contract import SLOTS
+from trio_dynomite.storage.saving import read_in_turn
 from trio_dynomite.topology.spans import union
 
 if TYPE_CHECKING:
@@ -88,18 +90,21 @@ class Sender:
             await self._has_job.wait()
             self._has_job, job = trio.Event(), self._job
             assert job is not None
-            job.state.failure = await self._failure_of(job)
-            job.has_ended = True
-
-    async def _failure_of(self, job: _Job) -> str:
-        with job.scope:
             try:
-                work = self._survey if job.call.is_survey else self._part
-                job.state.result = msgspec.json.encode(await work(job))
-            except Exception as why:  # RocksDB's errors have no type of their own
-                return str(why) or repr(why)
-            return ""
-        return f"it was not asked for {UNASKED_S:g} s"
+                await self._do(job)
+            except Exception as why:
+                job.state.failure = reason_of(why)
+                if is_bug(why):
+                    raise
+            finally:
+                job.has_ended = True
+
+    async def _do(self, job: _Job) -> None:
+        with job.scope:
+            work = self._survey if job.call.is_survey else self._part
+            job.state.result = msgspec.json.encode(await work(job))
+        if job.scope.cancelled_caught:
+            raise BackupError(f"it was not asked for {UNASKED_S:g} s")
 
     async def _survey(self, job: _Job) -> Survey:
         table, store = self.coordinator.table, self.coordinator.store
@@ -107,20 +112,18 @@ class Sender:
         names = [commit_log_of(datacenter) for datacenter in table.ring.owning_datacenters]
         names = [name for name in [*names, MARKER] if table.of_key(name).is_replica]
         await self._catch_up(job, set(map(store.slot_of, names)))
-        found, is_read = Survey([]), trio.Event()
 
-        def read() -> None:
-            if store.when_here(names, read):
-                for name in names:
-                    record = store.get(store.slot_of(name), name)
-                    if name == MARKER:
-                        found.is_restoring = record[VALUE] is not None
-                    elif record[VALUE] is not None:
-                        found.commit_logs += record[COUNTS].items
-                is_read.set()
+        def read() -> Survey:
+            found = Survey([])
+            for name in names:
+                record = store.get(store.slot_of(name), name)
+                if name == MARKER:
+                    found.is_restoring = record[VALUE] is not None
+                elif record[VALUE] is not None:
+                    found.commit_logs += record[COUNTS].items
+            return found
 
-        self.turn(read)
-        await is_read.wait()
+        found = await read_in_turn(self.turn, partial(store.when_here, names), read)
         self._check_ring(job)
         return found
 

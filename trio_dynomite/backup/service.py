@@ -21,7 +21,7 @@ from trio_dynomite.backup.retention import prune
 from trio_dynomite.backup.schedule import Schedule
 from trio_dynomite.backup.uploading import in_thread
 from trio_dynomite.cluster.links.link import LOST
-from trio_dynomite.errors import BackupError
+from trio_dynomite.errors import BackupError, is_bug, reason_of
 from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.calls import AskBackups, BackupRun, LedBackups, NodeCall, SendPart
 from trio_dynomite.storage.backup_names import time_in
@@ -101,8 +101,13 @@ class ClusterBackups:
         """Make the backups that are due or wanted, until cancelled."""
         while True:
             while self._waiting:
-                await self._make(self._waiting[0])
-                self._ended.append(self._waiting.popleft())
+                try:
+                    await self._make(self._waiting[0])
+                except Exception as error:  # `node/services.py` logs it, and starts this task again
+                    self._failed(self._waiting[0], reason_of(error))
+                    raise
+                finally:
+                    self._ended.append(self._waiting.popleft())
             self._is_wanted = trio.Event()
             if (address := self.settings.backup.destination) is not None:
                 await self._follow_schedule(address)
@@ -119,9 +124,11 @@ class ClusterBackups:
             return
         try:  # another leader may have made one
             found = await in_thread(lambda: catalog(opened(address)))
-        except BackupError as why:
-            self.log("cluster_backup.failed", reason=str(why))
-            schedule.failed(str(why), time.time())
+        except Exception as why:
+            self.log("cluster_backup.failed", reason=reason_of(why))
+            schedule.failed(reason_of(why), time.time())
+            if is_bug(why):
+                raise
             return
         ids = ids_of(coordinator)
         own = [name for name, one in found.items() if isinstance(one, Manifest) and one.cluster_id in ids]
@@ -129,18 +136,14 @@ class ClusterBackups:
             self._waiting.append(BackupRun(secrets.token_hex(8), address))
 
     async def _make(self, run: BackupRun) -> None:
-        began_s, own = trio.current_time(), self.settings.backup.destination
-        is_own, run.doing = own is not None and absolute(run.destination) == absolute(own), "begins"
+        began_s, is_own, run.doing = trio.current_time(), self._is_own(run), "begins"
         try:
             destination = await in_thread(opened, run.destination)
             run.destination = str(destination)
             lead = Lead(self.sender.coordinator, self.settings.cluster.name, self.ask, destination, run)
             made = await lead.make()
         except BackupError as why:
-            run.failure = str(why)
-            self.log("cluster_backup.failed", reason=run.failure)
-            if is_own and self.schedule is not None:
-                self.schedule.failed(run.failure, time.time())
+            self._failed(run, str(why))
             return
         if is_own and self.schedule is not None:
             self.schedule.made(_time_s(made.name))
@@ -157,6 +160,16 @@ class ClusterBackups:
             seconds=run.seconds,
             **facts,
         )
+
+    def _is_own(self, run: BackupRun) -> bool:
+        own = self.settings.backup.destination
+        return own is not None and absolute(run.destination) == absolute(own)
+
+    def _failed(self, run: BackupRun, why: str) -> None:
+        run.failure = why
+        self.log("cluster_backup.failed", reason=why)
+        if self.schedule is not None and self._is_own(run):
+            self.schedule.failed(why, time.time())
 
     async def _prune(self, destination: Destination, made: Manifest, keep: int | None) -> None:
         try:

@@ -41,13 +41,22 @@ class Line:
     certificate: bytes | None = None
     """The other node's certificate (DER), if TLS is used."""
     greeting: Greeting | None = None
+    _is_open: bool = False
 
     def open(self, handler: Handler) -> None:
         """Pass the connection to `handler`. Called in a turn."""
+        self._is_open = True
         if self.greeting is None:
             self.pipe.open(handler)  # type: ignore[attr-defined]  # a channel
         else:
             self.greeting.give_way(handler)
+
+    def close(self, reason: str) -> None:
+        """End the connection, also if it has no handler yet. Called in a turn."""
+        if not self._is_open and isinstance(self.pipe, Channel) and self.greeting is None:
+            self.pipe.sock.close()
+        else:
+            self.pipe.close(reason)
 
 
 @define(eq=False)
@@ -175,11 +184,11 @@ class Caller:
                 pipe.open(greeting)
                 greeting.begin()
 
-        self.hub.turn(begin)
         try:
+            self.hub.turn(begin)
             with trio.fail_after(self.timeout_s * _ROUND_TRIPS * sum(way)):
                 await greeting.agreed.wait()
-        except (trio.Cancelled, trio.TooSlowError):
+        except BaseException:
             self.hub.turn(lambda: channel.close("the handshake took too long"))
             raise
         if greeting.failure:

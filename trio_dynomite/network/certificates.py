@@ -72,7 +72,6 @@ class Certificates:
         """Reload the files if they have changed."""
         if (files := _state(self.tls)) == self._files:
             return
-        self._files = files
         try:
             self.now = read(self.tls)
         except ConfigError as mistake:
@@ -81,6 +80,7 @@ class Certificates:
         else:
             self._warned_s, self.failure = 0.0, ""
             log.info("new certificates are in use", expires=_date(self.now.expires_s))
+        self._files = files
 
     def days_left(self, now_s: float) -> float:
         """Days until the first certificate expires, given the Unix time."""

@@ -8,6 +8,8 @@ resolved, its datagrams are dropped. Later the known address stays in use while 
 from __future__ import annotations
 
 import socket
+from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING
 
 import trio
@@ -36,10 +38,10 @@ class GossipTask:
     host: str
     """The address to listen on."""
     port: int
+    aside: Callable[[Callable[[], None]], None]
+    """As `Turn.aside`."""
     seal: Seal | None = None
     """Authenticates datagrams, if the nodes have a secret."""
-    scope: trio.CancelScope = field(factory=trio.CancelScope)
-    """Cancel this to end gossip without ending the node."""
     unsent: int = 0
     """Datagrams that the system refused, or whose host is not resolved yet."""
     fd: int = -1
@@ -53,13 +55,12 @@ class GossipTask:
     async def run(self, *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
         """Gossip until cancelled. Raises DynomiteError when the address is not available."""
         self._sock = sock = _bind(self.host, self.port)
-        self.fd = sock.fileno()
-        self.hub.add(self)
-        self.endpoint.send = self._send
+        self.fd, self._wanted = sock.fileno(), {}
         try:
-            with self.scope:
-                task_status.started()
-                await self._look_up()
+            self.hub.add(self)
+            self.endpoint.send = self._send
+            task_status.started()
+            await self._look_up()
         finally:
             self.hub.remove(self)
             sock.close()
@@ -74,15 +75,17 @@ class GossipTask:
                 data, source = self._sock.recvfrom(_DATAGRAM_MAX)
             except OSError:  # no more datagrams; some systems also report errors of sent ones here
                 break
-            opened = data if self.seal is None else self.seal.open(data)
-            if opened is None:
-                self.endpoint.gossip.counters.foreign += 1
-            else:
-                self.endpoint.receive(opened, (source[0], source[1]))
+            self.aside(partial(self._receive, data, (source[0], source[1])))
+
+    def _receive(self, data: bytes, source: tuple[str, int]) -> None:
+        opened = data if self.seal is None else self.seal.open(data)
+        if opened is None:
+            self.endpoint.gossip.counters.foreign += 1
+        else:
+            self.endpoint.receive(opened, source)
 
     def close(self, reason: str = "") -> None:
-        """Stop gossiping."""
-        self.scope.cancel()
+        """Do nothing: `run` owns the socket."""
 
     # Sending
 

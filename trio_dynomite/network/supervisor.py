@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import random
 import socket
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from functools import partial
 from math import inf
 
@@ -26,6 +26,9 @@ from trio_dynomite.network.hub.connecting import connect, is_unknown_host
 BACKOFF_FIRST_S = 0.05
 BACKOFF_MAX_S = 2.0
 
+Keep = Callable[[str, Callable[[], Awaitable[None]]], Awaitable[None]]
+"""As `Services.keep`: runs a side job, and again if it fails."""
+
 
 @define(eq=False)
 class Supervisor:
@@ -41,14 +44,17 @@ class Supervisor:
     _whole: trio.CancelScope = field(factory=trio.CancelScope)
     _backoff_s: float = BACKOFF_FIRST_S
 
-    async def run(self) -> None:
+    async def run(self, keep: Keep) -> None:
         """Connect, again and again, until cancelled, or the peer is none any more."""
         with self._whole:
-            while True:
-                self.wake = trio.Event()
-                with trio.CancelScope() as self.scope:
-                    await self._once()
-                await self._pause()
+            await keep(f"calling {self.peer.name}", self._call_on)
+
+    async def _call_on(self) -> None:
+        while True:
+            self.wake = trio.Event()
+            with trio.CancelScope() as self.scope:
+                await self._once()
+            await self._pause()
 
     def stop(self) -> None:
         """The peer was forgotten."""
@@ -109,12 +115,12 @@ class Supervisor:
             line.open(link)
             opened.append(link)
 
-        self._turn(open_link)
         try:
+            self._turn(open_link)
             with trio.move_on_after(self.caller.timeout_s if isinstance(opened[0], Knocker) else inf):
                 await ended.wait()
         finally:
-            self._turn(lambda: opened[0].close("closed by this node"))
+            self._turn(lambda: (opened[0] if opened else line).close("closed by this node"))
         if opened[0].was_welcome:
             self._backoff_s = BACKOFF_FIRST_S
 
@@ -137,6 +143,7 @@ class Supervisors:
 
     caller: Caller
     cluster: Cluster
+    keep: Keep
     of_peer: dict[str, Supervisor] = field(factory=dict)
 
     async def run(self, *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
@@ -159,7 +166,7 @@ class Supervisors:
 
     def _supervise(self, nursery: trio.Nursery, peer: Peer) -> None:
         self.of_peer[peer.name] = Supervisor(self.caller, self.cluster, peer)
-        nursery.start_soon(self.of_peer[peer.name].run, name=f"peer {peer.name}")
+        nursery.start_soon(self.of_peer[peer.name].run, self.keep, name=f"peer {peer.name}")
 
     def _on_down(self, peer: Peer) -> None:
         if (supervisor := self.of_peer.get(peer.name)) is not None:

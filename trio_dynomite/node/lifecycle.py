@@ -7,7 +7,6 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 import trio
-from attrs import define
 
 from trio_dynomite.config import Settings, kinds
 from trio_dynomite.errors import UnsentError
@@ -17,7 +16,7 @@ from trio_dynomite.node import ports, store_factory
 from trio_dynomite.node.carrying import carry_over
 from trio_dynomite.node.leftovers import check_leftovers
 from trio_dynomite.node.process import NodeProcess
-from trio_dynomite.node.services import unless_set
+from trio_dynomite.node.services import FirstStart, unless_set
 
 if TYPE_CHECKING:
     from trio_dynomite.node.reload import Reload
@@ -73,7 +72,7 @@ async def run(
     async with trio.open_nursery() as nursery:
         if managed is not None:
             await unless_set(stop, partial(nursery.start, managed.run))  # it may load for long
-        last = await _live_on(partial(begin, managed), stop, _FirstTime(task_status))
+        last = await _live_on(partial(begin, managed), stop, FirstStart(task_status))
         nursery.cancel_scope.cancel()
     if managed is not None and managed.has_unwritten:
         raise UnsentError("the node has stopped with writes that its storage server could not put on disk")
@@ -99,17 +98,3 @@ async def _live_on(
             with trio.move_on_after(_PAUSE_S):
                 await stop.wait()
     return before
-
-
-@define
-class _FirstTime:
-    """A task status that ignores later calls."""
-
-    status: trio.TaskStatus[None]
-    is_reported: bool = False
-
-    def started(self, value: None = None) -> None:
-        """Report the first start; ignore later calls."""
-        if not self.is_reported:
-            self.is_reported = True
-            self.status.started()

@@ -148,6 +148,7 @@ class NodeProcess:
         if self.keeper is not None:
             server.troubles.reasons["hints_unstored"] = self.keeper.failure
         self.hub, raw.coordinator.read_mono_s = make_hub(raw, self._on_error), time.monotonic
+        raw.side_jobs.on_failed = self._on_job_failed
         self.alarm = Alarm(self.hub)
         raw.ticker.set_alarm = self.alarm.set
         self.snapshots = store_factory.make_snapshotter(settings, coordinator, self._turn)
@@ -197,7 +198,8 @@ class NodeProcess:
             syncing, _ = self.disk_tasks
             return syncing.want
         if store_factory.syncs_later(self.settings):
-            return lambda then: self.services.nursery.start_soon(self._let_sync, then)
+            # WAITAOF would block the connection, and an older Redis lacks it.
+            return lambda then: self.server.after(_REDIS_SYNC_S, partial(then, None))
         return None
 
     def _make_connections(self) -> None:
@@ -222,7 +224,7 @@ class NodeProcess:
             output_max,
             settings.timeouts.connect,
         )
-        self.supervisors = Supervisors(self.caller, cluster)
+        self.supervisors = Supervisors(self.caller, cluster, lambda name, run: self.services.keep(name, run))
         self.listeners = Listeners(
             server, self.raw.sentinel_port, self.hub, self.certificates, self.handshakes
         )
@@ -234,7 +236,8 @@ class NodeProcess:
         own, peers = self.settings.node(self.name), self.settings.peers
         encrypts = self.settings.gossip.encrypt
         seal = None if peers.secret is None else Seal(peers.secret, encrypts, peers.strict)
-        self.gossip = GossipTask(self.raw.gossip, self.hub, own.host, own.peer_port, seal)
+        aside = partial(self.coordinator.turn.aside, "gossip")
+        self.gossip = GossipTask(self.raw.gossip, self.hub, own.host, own.peer_port, aside, seal)
 
     def _on_error(self, error: Exception) -> None:
         """A handler ran into a mistake of ours; its connection is closed and the others go on."""
@@ -246,6 +249,11 @@ class NodeProcess:
         self.coordinator.counters.internal_errors += 1
         log.error("a connection was closed by a mistake in the node", exc_info=error)
 
+    def _on_job_failed(self, name: str, error: Exception) -> None:
+        log.error("a side job has failed", job=name, exc_info=error)
+        if isinstance(error, UnreadableError):
+            self.coordinator.store.health.on_unreadable(error)
+
     # Callbacks
 
     def _on_state(self, state: NodeState) -> None:
@@ -256,7 +264,7 @@ class NodeProcess:
         self._has_map.set()
 
     def _on_taken(self, reason: str) -> None:
-        self.services.nursery.start_soon(_end_as_second, reason)
+        self.services.end(TakenError(reason))
 
     def _turn(self, act: Callable[[], None]) -> None:
         if not self.hub.is_closed:  # as during the last snapshot, which may have a SAVE to answer
@@ -275,7 +283,8 @@ class NodeProcess:
         self.server.statistics.more = self._statistics(pauses)
         try:
             async with trio.open_nursery() as nursery:
-                self.services = Services(nursery)
+                self.services = Services(nursery, self.raw.side_jobs)
+                self.hub.on_broken = self.services.end
                 await unless_set(stop, self._start_services)
                 if not stop.is_set():
                     log.info(
@@ -286,7 +295,9 @@ class NodeProcess:
                     await stop.wait()
                 if "ticker" in self.services.names:  # otherwise it still waits for its storage server
                     await self._drain()
-                nursery.cancel_scope.cancel()
+                self.services.end()
+            if self.services.failure is not None:
+                raise self.services.failure
             self.hub.close()  # no turn runs any more, so whoever is still connected would wait in vain
             # Before the node has begun, only the loaded snapshot shows whether writes are missing.
             if self.snapshots is not None and self.coordinator.own.state is not NodeState.INIT:
@@ -331,7 +342,7 @@ class NodeProcess:
         for setting, why_not in checks.items():
             if reason := why_not():
                 raise ConfigError("the configuration", (ConfigProblem(setting, reason),))
-        await self.services.nursery.start(self._note_start)
+        await start("start note", self._note_start)
         await start("ticker", self._ticker)
         if self.snapshots is not None:
             start_soon("snapshots", self.snapshots.run)
@@ -347,9 +358,13 @@ class NodeProcess:
         if self.certificates is not None:
             start_soon("client handshakes", self.handshakes.run)
             start_soon("peer handshakes", self.peer_handshakes.run)
-        await start("hinted handoff", self._hand_off_hints)
+        start_soon("hinted handoff", self._hand_off_hints)
+        if self.keeper is not None:
+            start_soon(
+                "hint files", HintTask(self.keeper, self.coordinator.roster.hint_queues, self.hub.turn).run
+            )
         if self.coordinator.router.read_repair is not None:
-            await start("read repair", partial(self._repair_reads, self.coordinator.router.read_repair))
+            start_soon("read repair", partial(self._repair_reads, self.coordinator.router.read_repair))
         await start("peer listener", self.listeners.serve_peers)
         await start("gossip", self.gossip.run)
         await start("peer connections", self.supervisors.run)
@@ -377,13 +392,8 @@ class NodeProcess:
 
     async def _keep_storage(self, storage: StorageSession, *, task_status: trio.TaskStatus[None]) -> None:
         """Keep the connection to the storage server. A node cannot serve without it, so its end ends all."""
-        storage.on_lost = self.services.nursery.cancel_scope.cancel
+        storage.on_lost = self.services.end
         await storage.run(task_status=task_status)
-
-    async def _let_sync(self, then: OnSaved) -> None:
-        """Give a Redis time to sync its file. WAITAOF would block the connection, and older ones lack it."""
-        await trio.sleep(_REDIS_SYNC_S)
-        self._turn(lambda: then(None))
 
     async def _note_start(self, *, task_status: trio.TaskStatus[None]) -> None:
         """Note this run before the node takes writes. Files that it cannot read stay the newest until it
@@ -420,21 +430,18 @@ class NodeProcess:
         self.raw.ticker.begin()
         await self.alarm.run(task_status=task_status)
 
-    async def _hand_off_hints(self, *, task_status: trio.TaskStatus[None]) -> None:
-        """Let turns deliver hints, and look after their files, until cancelled."""
-        roster = self.coordinator.roster
+    async def _hand_off_hints(self) -> None:
+        """Let turns deliver hints, until cancelled."""
+        self.coordinator.cluster.delivery.is_on = True
         try:
-            task_status.started()
-            if self.keeper is not None:
-                await HintTask(self.keeper, roster.hint_queues, self.hub.turn).run()
             await trio.sleep_forever()
         finally:
             self.coordinator.cluster.delivery.is_on = False
 
-    async def _repair_reads(self, repair: ReadRepair, *, task_status: trio.TaskStatus[None]) -> None:
+    async def _repair_reads(self, repair: ReadRepair) -> None:
         """Let turns compare replicas after reads, until cancelled. That ends the comparisons under way."""
+        repair.is_on = True
         try:
-            task_status.started()
             await trio.sleep_forever()
         finally:
             self.hub.turn(repair.cancel)
@@ -472,7 +479,7 @@ class NodeProcess:
         if peers is None:
             log.warning("stopped before it had finished")
         self._left_behind = left_behind(self.coordinator) if peers is None else peers
-        self.hub.turn(self.raw.gossip.leave)
+        self.hub.turn(lambda: self.gossip.aside(self.raw.gossip.leave))
 
     async def _watch_unsent(self) -> None:
         """Keep `_left_behind` up to date: if the stop is cancelled, the links are gone before it can look."""
@@ -510,7 +517,3 @@ def _platform(name: str) -> str:
     if "KUBERNETES_SERVICE_HOST" in os.environ and os.environ.get("POD_NAME") == name:
         return KUBERNETES
     return SYSTEMD if "NOTIFY_SOCKET" in os.environ else ""
-
-
-async def _end_as_second(reason: str) -> None:
-    raise TakenError(reason)

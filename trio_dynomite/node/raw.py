@@ -26,6 +26,7 @@ from trio_dynomite.membership.member import Member
 from trio_dynomite.membership.messages import cluster_head
 from trio_dynomite.model import NodeState
 from trio_dynomite.node.coordinator_factory import build_coordinator, gossip_settings, in_memory
+from trio_dynomite.node.services import SideJobs
 from trio_dynomite.protocol.requests import Limits
 from trio_dynomite.server import shortcuts
 from trio_dynomite.server.answers.client import listing
@@ -58,11 +59,15 @@ class RawNode:
     sentinel_port: SentinelPort = field(init=False)
     ticker: Ticker = field(init=False)
     """Its driver sets `set_alarm`, and calls `begin`."""
+    side_jobs: SideJobs = field(init=False)
     keeper: HintKeeper | None = None
     """Of the hints on a disk."""
     on_state: Callable[[NodeState], None] = lambda state: None
 
     def __attrs_post_init__(self) -> None:
+        turn = self.coordinator.turn
+        self.side_jobs = SideJobs(lambda: turn.mono_s)
+        turn.attempt, self.server.troubles.failing_jobs = self.side_jobs.attempt, self.side_jobs.why_failing
         self.sentinel_port = SentinelPort(self.server)
         self.server.majority.on_look.append(Leaving(self.server).look)
         self.ticker = Ticker(self._tick, lambda: self.server.due_s, self._beat, self._beat_due_s, _ignore)
@@ -92,7 +97,10 @@ class RawNode:
         if server.native is not None:
             server.native.committed()
         if self.keeper is not None:
-            self.keeper.commit()
+            try:
+                self.keeper.commit()
+            except Exception as error:  # the log has its own backoff, and must see each turn's changes
+                self.side_jobs.failed("hint files", error)
 
     def flushed(self) -> None:
         """Take note that the connections have sent what they could."""
@@ -114,11 +122,11 @@ class RawNode:
 
     def _tick(self) -> None:
         self.server.tick()
-        self.gossip.tick()
+        self.coordinator.turn.aside("gossip", self.gossip.tick)
 
     def _beat(self) -> None:
         self.coordinator.cluster.tick()
-        self.gossip.tick()
+        self.coordinator.turn.aside("gossip", self.gossip.tick)
 
     def _beat_due_s(self) -> float:
         return min(self.coordinator.cluster.due_s, self.gossip.due_s)

@@ -123,6 +123,20 @@ class Reload:
         """Read the configuration; log what is different, and whether that is in force.
 
         Outside a run, it waits for the next, so that the file replaces what is carried over."""
+        if self.node is not None:
+            await self.node.services.stop("reload")  # its older reading could replace this one
+        try:
+            await self._read_again()
+        except Exception as error:
+            (await self._running()).services.try_again("reload", self._read_again, error)
+
+    async def _running(self) -> NodeProcess:
+        while self.node is None or self.node.hub.is_closed:
+            self._has_begun = trio.Event()
+            await self._has_begun.wait()
+        return self.node
+
+    async def _read_again(self) -> None:
         try:
             # In a thread: the file may be on a file system that hangs.
             settings = await trio.to_thread.run_sync(self._read, abandon_on_cancel=True)
@@ -131,12 +145,10 @@ class Reload:
             self._failure = _UNREADABLE  # the details may quote a secret
             return
         self._failure = ""
-        while self.node is None or self.node.hub.is_closed:
-            self._has_begun = trio.Event()
-            await self._has_begun.wait()
-        if self.node.certificates is not None:
-            self.node.certificates.wake.set()
-        self.node.hub.turn(partial(self._take, self.node.server, settings))
+        node = await self._running()
+        if node.certificates is not None:
+            node.certificates.wake.set()
+        node.hub.turn(partial(self._take, node.server, settings))
 
     def _take(self, server: Server, settings: Settings) -> None:
         before = self.settings
@@ -184,7 +196,7 @@ class Reload:
             is_stored = coordinator.cluster.identity.is_durable
             return "" if is_stored or routing.homing.now == self.settings.homes.rules else self._homes_failure
 
-        follow = partial(coordinator.turn.soon, lambda: node.services.nursery.start_soon(write))
+        follow = partial(coordinator.turn.soon, lambda: node.services.start_soon("saving homes", write))
         node.server.troubles.reasons["homes_unsaved"] = why_unsaved
         routing.on_change.append(follow)
         follow()
@@ -199,7 +211,7 @@ class Reload:
             done(_refusal("the name of a user is not UTF-8, which the file must be"))
             return
         if edits:
-            node.services.nursery.start_soon(self._write, node, file, edits, done)
+            node.services.start_once("CONFIG REWRITE", partial(self._write, node, file, edits, done))
         else:
             done(OK)
 
@@ -210,15 +222,17 @@ class Reload:
         edits: Sequence[AnyEdit],
         done: Callable[[bytes], None],
     ) -> None:
-        if why := await self._change(node, file, edits):
-            node.hub.turn(lambda: done(_refusal(why)))
-            return
-        first = file.overridden()
-        reply = _reply([first[name] for name in _names(edits) if name in first])
-        if _has_users(edits):  # the reply waits for the other nodes, so that they notice the next edit
-            node.hub.turn(lambda: rewrite.written(node.server, self.settings, lambda: done(reply)))
-        else:
-            node.hub.turn(lambda: done(reply))
+        try:
+            why, first = await self._change(node, file, edits), file.overridden()
+            reply = _refusal(why) if why else _reply([first[name] for name in _names(edits) if name in first])
+            if _has_users(edits) and not why:
+                # The reply waits for the other nodes, so that they notice the next edit.
+                node.hub.turn(lambda: rewrite.written(node.server, self.settings, lambda: done(reply)))
+                return
+        except Exception:
+            node.hub.turn(lambda: done(_refusal("an internal error, which the node's log describes")))
+            raise
+        node.hub.turn(lambda: done(reply))
 
     async def _change(self, node: NodeProcess, file: ConfigFile, edits: Sequence[AnyEdit]) -> str:
         """Edit the file, and take the new values for read. Return why that has failed; "" if it has not."""
@@ -235,9 +249,6 @@ class Reload:
             now = await trio.to_thread.run_sync(file.change, edits, why_not, abandon_on_cancel=True)
         except ConfigError as mistake:
             return "; ".join(map(str, mistake.problems))
-        except Exception:  # a mistake of ours, which must not end the node
-            log.exception("the configuration cannot be written")
-            return "an internal error, which the node's log describes"
         log.info("configuration written", file=str(file.path), settings=names)
         read = [*names, *_USERS] if has_users else names
         self.settings = _with(self.settings, descriptors.fitted(now.of_node(self.name)), read)

@@ -277,6 +277,9 @@ class Server:
         self.audience.tick(has_subscribers=self.pubsub.has_subscribers)
         self.statistics.tallies.count_single()
         self.catch_up()
+        self.coordinator.turn.aside("statistics", self._keep_statistics)
+
+    def _keep_statistics(self) -> None:
         self.statistics.rates.tick(self.coordinator.turn.mono_s)
         self.work.tick()
         if self.statistics.history.tick(self.coordinator.turn.mono_s):

@@ -9,16 +9,20 @@ import math
 import time
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any, ClassVar
+from typing import Any, ClassVar, TypeVar
 
 import trio
 from attrs import define, field
+
+from trio_dynomite.errors import is_bug, reason_of
 
 OnSaved = Callable[[str | None], None]
 """Called at the end of a save with the error, or None."""
 Turn = Callable[[Callable[[], None]], object]
 """Runs a function in a turn of the hub."""
 _PATIENCE_S = 60.0
+
+T = TypeVar("T")
 
 
 @define(eq=False, kw_only=True)
@@ -27,8 +31,6 @@ class Saver:
 
     what: ClassVar[str]
     """The name of a copy in the log."""
-    failures: ClassVar[type[Exception]]
-    """Exceptions that end only this copy."""
     turn: Turn
     log: Callable[..., None]
     every_s: float = math.inf
@@ -55,7 +57,7 @@ class Saver:
         return self.is_running or bool(self._callbacks)
 
     async def make(self, time_ms: int) -> dict[str, Any]:
-        """Make a copy or raise one of `failures`. Return facts for the log."""
+        """Make a copy, and return facts for the log."""
         raise NotImplementedError
 
     async def write_into(self, folder: Path) -> None:
@@ -86,6 +88,8 @@ class Saver:
 
     async def run(self) -> None:
         """Make copies when they are due or requested, until cancelled."""
+        if self.failure is not None:  # the task was started again after a bug
+            await self.take()
         while True:
             with trio.CancelScope() as self._waiting:
                 if not self._callbacks:
@@ -98,22 +102,25 @@ class Saver:
         self._waiting.cancel()
 
     async def take(self) -> None:
-        """Make a copy now, and notify whoever requested one."""
+        """Make a copy now, and notify whoever requested one. A bug is raised after that."""
         callbacks, self._callbacks = self._callbacks, []
         self.is_running, self.began_s = True, time.monotonic()
         time_ms = time.time_ns() // 1_000_000
+        bug = None
         try:
             async with self._one_at_a_time:
                 facts = await self.make(time_ms)
             self.failure, self.saved_ms = None, time_ms
             self.saves += 1
             self.log(f"{self.what}.made", **facts, seconds=round(time.monotonic() - self.began_s, 2))
-        except self.failures as why:
-            self.failure = str(why)
+        except Exception as why:
+            self.failure, bug = reason_of(why), why if is_bug(why) else None
             self.log(f"{self.what}.failed", reason=self.failure)
         finally:
             self.is_running, self.took_s = False, time.monotonic() - self.began_s
         self._ended(callbacks, self.failure)
+        if bug is not None:
+            raise bug
 
     def _ended(self, callbacks: list[OnSaved], failure: str | None) -> None:
         def notify() -> None:
@@ -122,3 +129,25 @@ class Saver:
 
         if callbacks:
             self.turn(notify)
+
+
+async def read_in_turn(
+    turn: Turn, when_here: Callable[[Callable[[], None]], bool], read: Callable[[], T]
+) -> T:
+    """Return what `read` returns in a turn in which its records are here, or raise what it raises.
+
+    `when_here` is like `Store.when_here`, with the records given."""
+    results, failures, has_ended = list[T](), list[Exception](), trio.Event()
+
+    def attempt() -> None:
+        has_ended.set()
+        try:
+            results.append(read())
+        except Exception as error:  # a later turn is another task's, and this one must hear of it
+            failures.append(error)
+
+    turn(lambda: attempt() if when_here(attempt) else None)
+    await has_ended.wait()
+    if failures:
+        raise failures[0]
+    return results[0]

@@ -50,7 +50,6 @@ class Snapshotter(Saver):
     """Makes the snapshots of one store."""
 
     what: ClassVar[str] = "snapshot"
-    failures: ClassVar[type[Exception]] = OSError
     store: Store
     folder: Path
     node: str

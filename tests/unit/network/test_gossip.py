@@ -39,7 +39,7 @@ class Node:
     ) -> None:
         self.hub = Hub(lambda: None, self._end)
         endpoint = Endpoint(machine, time.monotonic, on_events)
-        self.task = GossipTask(endpoint, self.hub, listen, port)
+        self.task = GossipTask(endpoint, self.hub, listen, port, lambda step: step())
         self.alarm = Alarm(self.hub)
         due_s = partial(getattr, endpoint, "due_s")
         self.ticker = Ticker(endpoint.tick, due_s, endpoint.tick, due_s, self.alarm.set)
@@ -186,7 +186,7 @@ async def test_cancelled_gossip_task_frees_its_port(ports: list[int]) -> None:
     task = couple.tasks[0]
     async with trio.open_nursery() as nursery:
         await nursery.start(task.run)
-        task.scope.cancel()
+        nursery.cancel_scope.cancel()
     task.endpoint.leave()
     assert task.endpoint.send is None
     assert free_again(task.port)

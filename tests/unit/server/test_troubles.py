@@ -12,6 +12,7 @@ from trio_dynomite.membership.events import Event, EventKind
 from trio_dynomite.server.report.troubles import RECENT_S
 from trio_dynomite.storage.health import Health
 from trio_dynomite.storage.redis.evictions import sample_in
+from trio_dynomite.testing.sim_cluster import SimCluster
 
 
 def kinds(subject: Subject) -> list[str]:
@@ -54,3 +55,26 @@ def test_an_unwritable_file_of_members_is_a_problem() -> None:
     subject = make_subject(hosts=("127.0.0.1",))
     subject.coordinator.store.health.members_failure = "Permission denied"
     assert kinds(subject) == ["members_unstored"]
+
+
+@pytest.mark.parametrize(("total_mb", "warned_mb"), [(200, 142), (500, 202), (100_000, 20_102)])
+@pytest.mark.usefixtures("few_slots", "closed_slow_disks")
+def test_a_disk_of_any_size_is_reported_before_its_reserve_stops_writes(
+    total_mb: int, warned_mb: int
+) -> None:
+    cluster = SimCluster.started("a1", storage="rocksdb")
+    server = cluster._node("a1").front
+    server.disk_space = lambda: ((warned_mb + 1) << 20, total_mb << 20)
+    assert cluster.problems("a1") == {}
+    server.disk_space = lambda: (warned_mb << 20, total_mb << 20)
+    assert [*cluster.problems("a1")] == ["disk_nearly_full"]
+
+
+@pytest.mark.usefixtures("few_slots")
+def test_users_that_no_file_has_are_a_notice_until_they_are_deleted() -> None:
+    cluster = SimCluster.started("a1 b1")
+    cluster.ask("a1", "ACL SETUSER app on >password")
+    assert [*cluster.problems("b1")] == ["users_unsaved"]
+    assert cluster.status("b1")["status"] == "ok"
+    cluster.ask("a1", "ACL DELUSER app")
+    assert cluster.problems("b1") == {}

@@ -16,6 +16,7 @@ from attrs import define, field
 
 from trio_dynomite.cluster.hints.block import MARK, Block, encode, read
 from trio_dynomite.cluster.hints.queue import HintQueue
+from trio_dynomite.errors import is_bug, reason_of
 
 _SEGMENT_BYTES = 4 << 20
 _KEYS_A_BLOCK = 10_000
@@ -131,8 +132,15 @@ class HintLog:
     # Every turn
 
     def commit(self) -> None:
-        """Write the changes of the turn."""
-        news = self.queue.take_news()
+        """Write the changes of the turn. After any failure, the log is rewritten. A bug is also raised."""
+        try:
+            self._commit(self.queue.take_news())
+        except Exception as why:
+            self._failed(why)
+            if is_bug(why):
+                raise
+
+    def _commit(self, news: Block) -> None:
         if not self.is_whole:
             return
         if not len(self.queue):
@@ -143,12 +151,8 @@ class HintLog:
         if self.size + len(data) > self.queue.bytes_max:
             self.is_whole = False
             return
-        try:
-            self._append(news, data)
-        except OSError as why:
-            self._failed(why)
-        else:
-            self._let_go(news.acknowledged)
+        self._append(news, data)
+        self._let_go(news.acknowledged)
 
     def _append(self, news: Block, data: bytes) -> None:
         if self._is_full:
@@ -185,13 +189,13 @@ class HintLog:
         self._sizes.pop(number, None)
         self._ends.pop(number, None)
 
-    def _failed(self, why: OSError) -> None:
+    def _failed(self, why: Exception) -> None:
         self.is_whole = False
         self.write_errors += 1
         if not self.failure:
-            self.failure = str(why)
+            self.failure = reason_of(why)
             consequence = "hints are kept in memory only until it can be written again"
-            self.log("hints.log_failed", target=self.target, reason=str(why), told=consequence)
+            self.log("hints.log_failed", target=self.target, reason=self.failure, told=consequence)
         self._wait_ms = min(2 * self._wait_ms or 500, _RETRY_MS_MAX)
         self._retry_ms = self.queue.budget.now_ms + self._wait_ms
 
@@ -231,7 +235,7 @@ class HintLog:
 
         return job
 
-    def worked(self, why: OSError | None) -> None:
+    def worked(self, why: Exception | None) -> None:
         """Handle the end of a job. `why` is its error, or None."""
         self.is_working = False
         if why is not None:

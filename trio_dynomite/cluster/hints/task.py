@@ -1,6 +1,7 @@
 """The task that syncs and rewrites the hint logs in a thread, because that can be slow."""
 
 from collections.abc import Callable, Mapping
+from functools import partial
 
 import trio
 from attrs import define
@@ -8,6 +9,7 @@ from attrs import define
 from trio_dynomite.cluster.hints.keeper import HintKeeper
 from trio_dynomite.cluster.hints.log import HintLog
 from trio_dynomite.cluster.hints.queue import HintQueue
+from trio_dynomite.errors import is_bug
 
 _EVERY_S = 1.0
 
@@ -33,9 +35,11 @@ class HintTask:
                     await self._work(log, job)
 
     async def _work(self, log: HintLog, job: Callable[[], None]) -> None:
-        failure: OSError | None = None
         try:
             await trio.to_thread.run_sync(job)
-        except OSError as why:
-            failure = why
-        self.turn(lambda: log.worked(failure))
+        except Exception as why:
+            self.turn(partial(log.worked, why))
+            if is_bug(why):
+                raise
+        else:
+            self.turn(partial(log.worked, None))

@@ -22,6 +22,8 @@ from trio_dynomite.storage.tombstones import (
 )
 from trio_dynomite.turn import Turn
 
+COLLECTION = "tombstone collection"
+"""The name of the side job."""
 RECORDS_A_TURN, _CELLS_A_TURN = 20_000, 10_000
 """The most records and elements that are checked in one turn."""
 _READ_A_TURN = 4000
@@ -91,24 +93,36 @@ class Collector:
             self.turn.soon(self._go_on)
 
     def _go_on(self) -> None:
-        self.work()
-        self._goes_on = False
-        self._hurry()
+        def rest() -> None:
+            self._goes_on = False
+
+        def step() -> None:
+            self.work()
+            rest()
+            self._hurry()
+
+        self.turn.aside(COLLECTION, step, rest)
 
     def work(self) -> None:
-        """Take the next step."""
+        """Take the next step. What a failed one leaves is for a later round, as after a crash."""
         if self._sweeps:
             self._note(*sweep(self.store, self._sweeps.popleft()))
         elif not self._opening and self._slots:
             self._opening = self._next_slots()
-            store = self.store
-            if store.capabilities.is_in_memory or store.when_collectable(
-                [slot for slot, _ in self._opening if has_garbage(store, slot)],
-                max([horizon for _, horizon in self._opening]),
-                self._collect_opened,
-            ):
+            if self.store.capabilities.is_in_memory or self._open():
                 self._collect_opened()
         self._purge()
+
+    def _open(self) -> bool:
+        try:
+            return self.store.when_collectable(
+                [slot for slot, _ in self._opening if has_garbage(self.store, slot)],
+                max([horizon for _, horizon in self._opening]),
+                self._collect_opened,
+            )
+        except Exception:
+            self._opening = []
+            raise
 
     def _purge(self) -> None:
         if self._pages and self.store.when_here([self._pages[0].key], self._purge):

@@ -17,12 +17,14 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field, frozen
 
+from trio_dynomite.cluster.recovery.collector import COLLECTION
 from trio_dynomite.cluster.recovery.horizon import Horizons
 from trio_dynomite.cluster.recovery.page_slots import PageSlots
 from trio_dynomite.cluster.recovery.parts import Parts, parts_for
 from trio_dynomite.cluster.recovery.sync_pages import SYNC_PAGE_KEYS
 from trio_dynomite.cluster.recovery.syncs import Syncs
 from trio_dynomite.cluster.repair.comparison import (
+    REPAIR,
     SLOTS_A_BRANCH,
     Branches,
     Comparison,
@@ -145,13 +147,27 @@ class AntiEntropy:
 
     def tick(self) -> None:
         """Continue the comparison, or begin the next one when it is due."""
-        now_s = self.roster.turn.mono_s
+        aside = self.roster.turn.aside
+        aside("digest checks", self._check_digests)
+        aside(COLLECTION, self.tombstones.tick, self._give_up_round)
+        self.handoff.tick()
+        aside(REPAIR, self._go_on, self._give_up_comparison)
+
+    def _check_digests(self) -> None:
         if self._may_complete_sums:
             self._complete_sums()
         elif not self.roster.store.short_sums:
             self._verify()
-        self.tombstones.tick()
-        self.handoff.tick()
+
+    def _give_up_round(self) -> None:
+        self.tombstones.round = None
+
+    def _give_up_comparison(self) -> None:
+        if self.comparison is not None:
+            self.comparison.end()
+
+    def _go_on(self) -> None:
+        now_s = self.roster.turn.mono_s
         if self._parts:
             self._parts = {name: one for name, one in self._parts.items() if one.used_s > now_s - _PARTS_S}
         if self.comparison is not None:

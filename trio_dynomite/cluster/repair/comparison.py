@@ -50,6 +50,8 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.liveness.peer import Peer
 
 
+REPAIR = "repair"
+"""The name of the side job."""
 SLOTS_A_BRANCH = 128
 
 
@@ -181,11 +183,14 @@ class Comparison:
 
     def go_on(self) -> None:
         """Take the next step if it is due."""
+        self.repairing.roster.turn.aside(REPAIR, self._step, self.end)
+
+    def _step(self) -> None:
         if self._is_waiting or self.is_over or self.repairing.roster.turn.mono_s < self._next_s:
             return
         if self.repairing.horizons.collector.is_busy:
             if self._parts is None:  # or a huge slot might never get to its end
-                self._end()  # what the peer may have forgotten, and we have not yet, is no difference
+                self.end()  # what the peer may have forgotten, and we have not yet, is no difference
             return
         if self._suspects:
             suspects, self._suspects = self._suspects, []
@@ -195,16 +200,23 @@ class Comparison:
             self._read(self._compare_keys)
         else:
             self.is_complete = True
-            self._end()
+            self.end()
 
     def _read(self, step: Callable[[], None]) -> None:
         """Take a step that reads records. A damaged one ends the comparison."""
-        with self.repairing.roster.store.beside_damage(self._end):
-            step()
+        roster = self.repairing.roster
 
-    def _end(self) -> None:
-        self.is_over = True
-        self.comparer.ended(self)
+        def read() -> None:
+            with roster.store.beside_damage(self.end):
+                step()
+
+        roster.turn.aside(REPAIR, read, self.end)
+
+    def end(self) -> None:
+        """End it, complete or not."""
+        if not self.is_over:
+            self.is_over = True
+            self.comparer.ended(self)
 
     def _digests(self, slots: list[int]) -> list[int]:
         return self.repairing.roster.store.slot_digests(slots, is_mixed=self._is_mixed)
@@ -215,7 +227,7 @@ class Comparison:
         def answered(answer: Any) -> None:
             self._is_waiting = False
             if answer is LOST or answer is None or not self.peer.is_open:
-                self._end()
+                self.end()
             else:
                 then(answer)
                 self.repairing.roster.turn.soon(self.go_on)
@@ -223,7 +235,7 @@ class Comparison:
         if self.peer.link is self.link and self.peer.is_open:
             self.repairing.roster.broadcasts.send(self.peer, call, answered)
         else:
-            self._end()
+            self.end()
 
     def _branches(self, answer: list[Branch]) -> None:
         for branch in answer:
@@ -280,36 +292,40 @@ class Comparison:
         roster = self.repairing.roster
         if any([self.repairing.horizons.was_left_out(part.slot, unpack(part.horizon)) for part in answer]):
             self.repairing.syncs.copy_again(self.peer, self.left)
-            self._end()
+            self.end()
             return
         if roster.is_building:  # it would fetch the same collection again
-            self._end()
+            self.end()
             return
         keys = [key for part in answer for key in part.effects[2::FIELDS]]
         self._is_waiting = True
         if not roster.store.when_here(keys, lambda: self._keys(answer)):
             return
         roster.store.pin(keys)
-        learn = partial(self._read, lambda: self._learn(answer, keys))
+
+        def learn() -> None:
+            offered: list[bytes] = []
+            self._read(lambda: offered.extend(self._learn(answer)))
+            roster.store.unpin(keys)
+            horizons = {part.slot: unpack(part.horizon) for part in answer}
+            self._read(Pull(roster.keyspace, self.link.fetch, offered, self._pulled, horizons).start)
+
         if roster.store.when_open([part.slot for part in answer], learn):
             learn()
 
-    def _learn(self, answer: list[SlotDifference], keys: list[bytes]) -> None:
-        """Merge the answer: all records that it is about are in memory."""
-        roster, offered = self.repairing.roster, []
-        if not self.is_over:
-            self._merge(answer)
-            offered = [key for part in answer for key in roster.replica.offered(part.effects)]
-        roster.store.unpin(keys)
-        horizons = {part.slot: unpack(part.horizon) for part in answer}
-        Pull(roster.keyspace, self.link.fetch, offered, self._pulled, horizons).start()
+    def _learn(self, answer: list[SlotDifference]) -> list[bytes]:
+        """Merge the answer, whose records are all in memory. Return the keys that the peer only offers."""
+        if self.is_over:
+            return []
+        self._merge(answer)
+        return [key for part in answer for key in self.repairing.roster.replica.offered(part.effects)]
 
     def _pulled(self, pull: Pull) -> None:
         self._is_waiting = False
         self.records += pull.records
         self._pace(pull.cost)
         if not pull.is_complete and not self.is_over:
-            self._end()
+            self.end()
         self.repairing.roster.turn.soon(self.go_on)
 
     def _merge(self, answer: list[SlotDifference]) -> None:

@@ -113,8 +113,21 @@ class Handoff:
     def tick(self) -> None:
         """Do the next step."""
         if self._horizons.dropping is not None:
-            self._horizons.go_on(KEYS_A_STEP)
-        elif self._leaving:
+            self._horizons.go_on(KEYS_A_STEP)  # no side job: keys that it left would come back to life
+        else:
+            self._aside(self._step)
+
+    def _aside(self, step: Callable[[], None]) -> None:
+        self.roster.turn.aside("handing over slots", step, self._give_up)
+
+    def _give_up(self) -> None:
+        """Begin again later, with a new comparison of what is left."""
+        if self._comparison is not None:
+            self._comparison.end()
+        self._compared, self._leaving, self._keys, self._is_due = None, [], None, False
+
+    def _step(self) -> None:
+        if self._leaving:
             if not self._is_due:
                 self._forget()
         elif self._comparison is not None:
@@ -231,7 +244,7 @@ class Handoff:
             budget -= len(keys) + _SEEK_RECORDS
         if self._leaving:
             self._is_due = True
-            self.roster.turn.soon(self._forget)
+            self.roster.turn.soon(lambda: self._aside(self._forget))
         else:
             self._next_s = 0.0
             self.roster.log("ring.shed", records=self.handed_over)

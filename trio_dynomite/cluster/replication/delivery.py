@@ -111,6 +111,14 @@ class Delivery:
         """Send the next hints; the acknowledgement triggers the following ones."""
         if peer.is_delivering or not peer.hints or not peer.is_open or not self._may_send(peer):
             return
+
+        def give_up() -> None:
+            peer.is_delivering = False
+            peer.hints.give_back()
+
+        self.roster.turn.aside("hinted handoff", lambda: self._deliver(peer), give_up)
+
+    def _deliver(self, peer: Peer) -> None:
         if not self.roster.store.when_here(peer.hints.peek(HINTS_A_FRAME), lambda: self.deliver(peer)):
             return
         assert peer.link is not None

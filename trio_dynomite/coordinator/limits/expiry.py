@@ -39,6 +39,12 @@ class Expiry:
             self._slice()
 
     def _slice(self) -> None:
+        self.turn.aside("expiry", self._check, self._give_up)
+
+    def _give_up(self) -> None:
+        self._planned = None
+
+    def _check(self) -> None:
         """Check some keys and fields, and twice as many as were planned since the last slice."""
         store, now_ms = self.keyspace.store, self.keyspace.now_ms
         more = 0 if self._planned is None else 2 * max(0, len(store.expiry_index) - self._planned)

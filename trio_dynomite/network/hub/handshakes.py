@@ -66,6 +66,8 @@ class Handshake:
     """The handshake runs in the thread."""
     outcome: str | None = None
     """Why the handshake failed; empty if it succeeded; None if it continues."""
+    _bug: Exception | None = None
+    """Any other exception of the thread."""
     _early: bytearray = field(factory=bytearray)
     _wakes_at: int = 1
 
@@ -125,10 +127,14 @@ class Handshake:
             self.outcome = None
         except ssl.SSLError as error:
             self.outcome = reason_of(error)
+        except Exception as error:  # it costs this connection, and delays no other
+            self._bug = error
 
     def worked(self) -> None:
         """Send the thread's output, and serve or close a finished connection. Called in a turn."""
         self.is_queued = self.is_in_work = False
+        if self._bug is not None:
+            raise self._bug
         if self.channel.is_closed:
             return
         self.channel.hold(False)
@@ -226,10 +232,17 @@ class Handshakes:
                     await self._wake.wait()
                 self._wake = trio.Event()
             if batch := self._next():
-                await trio.to_thread.run_sync(_work_on, batch)
+                await self._in_thread(batch)
             for handshake in batch:  # a turn for each: others are served in between
                 self.hub.turn(partial(self._worked, handshake))
             self.hub.turn(self._drop_late)
+
+    async def _in_thread(self, batch: list[Handshake]) -> None:
+        try:
+            await trio.to_thread.run_sync(_work_on, batch)
+        except Exception:  # as at the system's limit of threads
+            self._work.extendleft(reversed(batch))
+            raise
 
     def _next(self) -> list[Handshake]:
         """Take the next batch of open connections from the queue."""

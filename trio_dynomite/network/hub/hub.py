@@ -15,6 +15,7 @@ from typing import Protocol
 import trio
 from attrs import define, field
 
+from trio_dynomite.errors import is_half_done
 from trio_dynomite.network.hub import poller
 from trio_dynomite.network.hub.lingering import LingeringClose
 from trio_dynomite.turn import end_turn
@@ -70,6 +71,8 @@ class Hub:
     """Whether another turn must follow immediately, even if no socket is ready."""
     on_error: Callable[[Exception], None] = lambda error: None
     """Called with an exception from a handler. Its socket is closed, and the turn continues."""
+    on_broken: Callable[[Exception], None] = lambda error: None
+    """Called with an exception that has kept a turn from ending, whichever task has run that."""
     quick: Quick | None = None
     on_turn: Callable[[float], None] = lambda seconds: None
     """Called with the duration of each turn in seconds, after its output was sent."""
@@ -114,36 +117,41 @@ class Hub:
         """Run one turn, in which `act` is called, if given. Returns whether a socket was ready.
 
         `wait_s` limits the wait for a first event. It should be at most a millisecond, because all tasks
-        wait."""
-        # Work in slices gets one in each turn, so the core must not go on with turns of its own.
-        events = self._wait(wait_s, act is not None or self.has_more())
-        if events is None and act is None and not self.has_more():
-            return False
-        started = time.perf_counter()
-        self.begin()
-        channels = self._channels
-        for fd, event in events or ():
-            channel = channels.get(fd)
-            if channel is not None:
-                try:
-                    channel.on_ready(event)
-                except Exception as error:
-                    self.on_error(error)
-                    channel.close("internal error")
-                self.between()
-        if act is not None:
-            act()
-        end_turn(self.end, self._flush)
-        if self.lingering.leaving:
-            self.lingering.look()
-        self.turns += 1
-        took_s = time.perf_counter() - started
-        if took_s * 1000 > self.turn_ms_max:
-            self.turn_ms_max = took_s * 1000
-        self.on_turn(took_s)
-        self.after()
-        if not wait_s:
-            self.on_wait()
+        wait. An exception of `act` is raised when the turn has ended, since that has served others, too."""
+        try:
+            # Work in slices gets one in each turn, so the core must not go on with turns of its own.
+            events = self._wait(wait_s, act is not None or self.has_more())
+            if events is None and act is None and not self.has_more():
+                return False
+            started = time.perf_counter()
+            self.begin()
+            channels = self._channels
+            for fd, event in events or ():
+                channel = channels.get(fd)
+                if channel is not None:
+                    try:
+                        channel.on_ready(event)
+                    except Exception as error:
+                        self.on_error(error)
+                        channel.close("internal error")
+                    self.between()
+            failure = None if act is None else _failure_of(act)
+            end_turn(self.end, self._flush)
+            if self.lingering.leaving:
+                self.lingering.look()
+            self.turns += 1
+            took_s = time.perf_counter() - started
+            if took_s * 1000 > self.turn_ms_max:
+                self.turn_ms_max = took_s * 1000
+            self.on_turn(took_s)
+            self.after()
+            if not wait_s:
+                self.on_wait()
+        except Exception as error:
+            self.on_broken(error)
+            raise
+        if failure is not None:
+            raise failure
         return events is not None
 
     def _wait(self, wait_s: float, once: bool) -> list[tuple[int, int]] | None:
@@ -182,3 +190,13 @@ class Hub:
             channel.close()
         self._poller.close()
         self.is_closed = True
+
+
+def _failure_of(act: Callable[[], None]) -> Exception | None:
+    try:
+        act()
+    except Exception as error:
+        if is_half_done(error):
+            raise
+        return error
+    return None

@@ -21,7 +21,7 @@ from trio_dynomite.cluster.map.members import Members
 from trio_dynomite.cluster.map.seeds import SOURCE, Address
 from trio_dynomite.logs import get_logger
 from trio_dynomite.membership.seeds import addresses, joined
-from trio_dynomite.network.calling import Caller, UnprovenError
+from trio_dynomite.network.calling import Caller, Line, UnprovenError
 from trio_dynomite.network.hub.connecting import addresses_of, connect, is_unknown_host, other_machines
 from trio_dynomite.network.seeds.sources import Listed, NoSeedsError, SeedsError, Source
 
@@ -202,8 +202,6 @@ class Asking:
         """Return whether it has ended in time, with an answer or without."""
         try:
             line = await self.caller.call(partial(self._connect, *address))
-            if address in (self.seeds or ()) and address not in self._behind:
-                await self._resolve(address)  # before its answer can count as that of all seeds
         except trio.TooSlowError:
             self._note(address, "connecting timed out", is_silent=True)
             return False
@@ -215,6 +213,15 @@ class Asking:
             is_nobody = isinstance(error, ConnectionRefusedError) or is_unknown_host(error)
             self._note(address, error.strerror or str(error), is_silent=not is_nobody)
             return True
+        try:
+            if address in (self.seeds or ()) and address not in self._behind:
+                await self._resolve(address)  # before its answer can count as that of all seeds
+            return await self._await_answer(address, line)
+        except BaseException:
+            self.caller.hub.turn(lambda: line.close("the question was given up"))
+            raise
+
+    async def _await_answer(self, address: Address, line: Line) -> bool:
         ended = trio.Event()
         question = Question(
             self.handshake,
@@ -229,11 +236,9 @@ class Asking:
             question.start()
 
         self.caller.hub.turn(open_question)
-        try:
-            with trio.move_on_after(ANSWER_S) as waiting:
-                await ended.wait()
-        finally:
-            self.caller.hub.turn(lambda: line.pipe.close("it was asked"))
+        with trio.move_on_after(ANSWER_S) as waiting:
+            await ended.wait()
+        self.caller.hub.turn(lambda: line.close("it was asked"))
         self._note(address, question.failure or "", is_silent=not question.is_answered)
         return not waiting.cancelled_caught
 

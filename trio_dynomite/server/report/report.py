@@ -151,9 +151,11 @@ def listen(server: Server) -> None:
     """Measure what the report needs, and answer requests for it."""
 
     def answer(call: AskReport) -> Any:
-        return msgspec.to_builtins(
-            report_of(server, with_standings=call.with_standings), builtin_types=[bytes]
+        reports: list[Report] = []  # without one, the link of the node that asks must still stay open
+        server.coordinator.turn.aside(
+            "reporting", lambda: reports.append(report_of(server, with_standings=call.with_standings))
         )
+        return msgspec.to_builtins(reports[0], builtin_types=[bytes]) if reports else None
 
     server.coordinator.broadcasts.listen(AskReport, answer)
     server.statistics.more_totals = partial(totals_of, server)

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from functools import partial
 from typing import TYPE_CHECKING
 
 import msgspec
@@ -76,6 +77,8 @@ class Troubles:
     server: Server
     reasons: dict[str, Callable[[], str]] = field(factory=dict)
     """By kind, the checks of the parts around the server, such as ports and files. "" means no problem."""
+    failing_jobs: Callable[[], str] = lambda: ""
+    """Returns the side jobs that fail."""
     _since: dict[str, float] = field(factory=dict)
     _incidents: dict[str, Incidents] = field(factory=dict)
 
@@ -83,17 +86,21 @@ class Troubles:
         """Return the current problems. Called every few seconds, to know when each began."""
         server, coordinator = self.server, self.server.coordinator
         now = coordinator.turn.now_ms / 1000
-        found = [
-            *_of_node(server),
-            *_of_storage(coordinator),
-            *_of_disk(server),
-            *_of_copies(server),
-            *_of_peers(coordinator),
-            *_of_moves(coordinator),
-            *_of_homes(server),
-            *self._of_counters(),
-            *[Trouble(kind, reason=reason) for kind, why in self.reasons.items() if (reason := why())],
-        ]
+        checks = {
+            "the node": _of_node(server),
+            "storage": _of_storage(coordinator),
+            "the disk": _of_disk(server),
+            "copies": _of_copies(server),
+            "peers": _of_peers(coordinator),
+            "moves": _of_moves(coordinator),
+            "homes": _of_homes(server),
+            "incidents": self._of_counters(),
+            **{kind: _of_reason(kind, why) for kind, why in self.reasons.items()},
+        }
+        found: list[Trouble] = []
+        for name, check in checks.items():  # one that fails must hide neither the others nor its failure
+            coordinator.turn.aside(f"checking {name}", partial(found.extend, check))
+        found += _of_reason("job_fails", self.failing_jobs)
         self._since = {trouble.kind: self._since.get(trouble.kind, now) for trouble in found}
         return [msgspec.structs.replace(trouble, since=self._since[trouble.kind]) for trouble in found]
 
@@ -140,6 +147,11 @@ def refuses_writes(coordinator: Coordinator) -> bool:
     return bool(coordinator.store.health.refusal) or coordinator.eviction.refuses_writes
 
 
+def _of_reason(kind: str, why: Callable[[], str]) -> Iterator[Trouble]:
+    if reason := why():
+        yield Trouble(kind, reason=reason)
+
+
 def _of_node(server: Server) -> Iterator[Trouble]:
     coordinator, roster = server.coordinator, server.coordinator.roster
     if coordinator.cluster.clocks.is_off:
@@ -174,6 +186,8 @@ def _of_node(server: Server) -> Iterator[Trouble]:
         yield Trouble("name_taken")
     if roster.settings.accepts_loss:
         yield Trouble("loss_accepted")
+    if unsaved := server.users.unsaved_changes:
+        yield Trouble("users_unsaved", figure=unsaved)
     if (ratio := server.statistics.history.failed_ratio) > FAILING_RATIO:
         yield Trouble("requests_fail", figure=ratio)
     if (days := server.certificate_days(coordinator.turn.now_ms / 1000)) < CERTIFICATE_DAYS:
@@ -206,7 +220,10 @@ def _of_storage(coordinator: Coordinator) -> Iterator[Trouble]:
 def _of_disk(server: Server) -> Iterator[Trouble]:
     free, total = server.disk_space() or (0, 0)
     if (least := server.settings.storage.warn_below) is None:
-        least = int(min(total * _SMALL_SHARE, max(total * _LARGE_SHARE, _AMPLE_BYTES)))
+        # Writes are refused at the reserve, so only the space above it counts.
+        reserve = 0 if server.coordinator.store.capabilities.is_in_memory else server.settings.storage.reserve
+        usable = total - reserve
+        least = reserve + int(min(usable * _SMALL_SHARE, max(usable * _LARGE_SHARE, _AMPLE_BYTES)))
     if total and free < least and server.coordinator.store.health.failure is None:
         yield Trouble("disk_nearly_full", figure=1 - free / total)
 

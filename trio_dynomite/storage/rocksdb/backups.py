@@ -74,7 +74,6 @@ class Series(Saver):
     """The backups of one node: when they are due, and which are kept."""
 
     what: ClassVar[str] = "backup"
-    failures: ClassVar[type[Exception]] = Exception  # RocksDB's errors have no type of their own
     folder: Path
     kept: int
     max_age_s: float = 0.0

@@ -12,6 +12,7 @@ from __future__ import annotations
 import shutil
 from collections.abc import Callable, Iterator
 from contextlib import closing
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -19,12 +20,13 @@ import trio
 from attrs import define
 
 from trio_dynomite.data.effect import pack_record, unpack_record
-from trio_dynomite.errors import NoRoomError
+from trio_dynomite.errors import BackupError, NoRoomError
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.files import free_bytes
 from trio_dynomite.storage.rocksdb.backups import Series, unfinished
 from trio_dynomite.storage.rocksdb.opening import Tuning
 from trio_dynomite.storage.rocksdb.store import RocksStore, open_store
+from trio_dynomite.storage.saving import read_in_turn
 from trio_dynomite.storage.store import Store
 
 _FOR_WRITING = Tuning(cache=32 << 20, write_buffer=8 << 20, open_files=64)
@@ -81,7 +83,7 @@ class Copies(Series):
         for slots in self._steps():
             copies = await self._read(slots)
             if self.ring() != ring:
-                raise RuntimeError("the ring has changed meanwhile")
+                raise BackupError("the ring has changed meanwhile")
             if (free := free_bytes(folder)) < self.reserve:
                 raise NoRoomError(f"{free} bytes are free, fewer than storage.reserve ({self.reserve})")
             self._write(target, copies)
@@ -96,21 +98,13 @@ class Copies(Series):
             yield some
 
     async def _read(self, slots: list[int]) -> list[Copy]:
-        store, copies, is_read = self.store, list[Copy](), trio.Event()
+        store = self.store
 
-        def read() -> None:
-            for slot in slots:
-                records = [(key, pack_record(record)) for key, record in store.walk(slot)]
-                copies.append((slot, store.flush_stamps[slot], store.horizons[slot], records))
-            is_read.set()
+        def copy(slot: int) -> Copy:
+            records = [(key, pack_record(record)) for key, record in store.walk(slot)]
+            return slot, store.flush_stamps[slot], store.horizons[slot], records
 
-        def begin() -> None:
-            if store.when_open(slots, read):
-                read()
-
-        self.turn(begin)
-        await is_read.wait()
-        return copies
+        return await read_in_turn(self.turn, partial(store.when_open, slots), lambda: [*map(copy, slots)])
 
     def _write(self, target: RocksStore, copies: list[Copy]) -> None:
         for slot, flush_stamp, horizon, records in copies:

@@ -33,9 +33,14 @@ class Tidying:
     async def tidy(self) -> None:
         """Compact what was deleted so far."""
         hollow, self.disk.hollow = self.disk.hollow, []
-        for lower, upper in dict.fromkeys(hollow[:_RANGES_MAX]):
+        ranges = list(dict.fromkeys(hollow[:_RANGES_MAX]))
+        for at, (lower, upper) in enumerate(ranges):
             if self.disk.error is not None:
                 return
-            with self.disk.held() as database:
-                await trio.to_thread.run_sync(database.compact_range, lower, upper)
+            try:
+                with self.disk.held() as database:
+                    await trio.to_thread.run_sync(database.compact_range, lower, upper)
+            except Exception:
+                self.disk.hollow[:0] = ranges[at:]  # for the next attempt
+                raise
             self.ranges += 1
