@@ -126,6 +126,40 @@ def test_writes_are_refused_while_their_home_is_unreachable():
     assert "add --force" in cluster.admin("x1", "/api/homes", home="dc2")["error"]
 
 
+def test_status_advises_no_takeover_that_would_oppose_another():
+    cluster = started("a1 x1")
+
+    def after_a_cut():
+        cluster.cut("a1", "x1")
+        cluster.wait(3)
+        return next(one for one in cluster.status("a1")["problems"] if one["kind"] == "home_unavailable")
+
+    problem = after_a_cut()
+    assert problem["advice"].startswith("Take over on one side only: dc2 may only be cut off")
+    assert problem["arguments"] == ["home", "dc1", "--from", "dc2", "--force"]
+
+    assert cluster.admin("x1", "/api/homes", home="dc2", force=True, **{"from": "dc1"})["taken_from"]
+    cluster.heal()
+    cluster.wait_until(lambda: cluster.homes("a1")[2])
+
+    problem = after_a_cut()
+    assert (problem["command"], "dc1 may still have to give way" in problem["advice"]) == ("", True)
+
+
+def test_files_with_other_homes_are_a_problem_until_the_cluster_map_has_the_homes():
+    cluster = started("a1 x1", settings={"homes.default": "dc1"})
+    cluster.stop("x1")
+    cluster.configure({"homes.default": "dc2"}, on="x1")
+    cluster.start()
+    cluster.wait_settled()
+    assert cluster.problems("a1")["homes_differ"] == "a1 has other homes of keys than x1"
+
+    assert "error" not in cluster.admin("a1", "/api/homes", home="dc1")
+    cluster.wait(3)
+
+    assert "homes_differ" not in cluster.problems("a1")
+
+
 def test_keys_whose_home_has_no_nodes_are_reported_and_can_be_moved():
     cluster = started(settings={"homes.default": "dc9"}, seeds="a1 x1")
     assert "home_unknown" in cluster.problems("a1")

@@ -96,6 +96,7 @@ class Observer:
         settings, moves = self.server.settings, self.server.coordinator.moves
         peers, cluster_map = moves.roster.peers, moves.members.cluster_map
         shares = cluster_map.shares if cluster_map else ()
+        routing = self.server.coordinator.homes.routing
         return Settings(
             hint_window_s=settings.hints.max_window,
             listed=frozenset([node.name for node in settings.nodes if node.may_be_first]),
@@ -104,6 +105,7 @@ class Observer:
             leaving=frozenset([*moves.from_file.leaving, *[one.name for one in shares if one.is_leaving]]),
             unneeded=frozenset(filter(moves.is_unneeded, peers)),
             hanging=frozenset([name for name, peer in peers.items() if peer.hangs]),
+            former_homes=frozenset(routing.homing.former_homes if routing.awaited else ()),
             platform=self.platform,
         )
 

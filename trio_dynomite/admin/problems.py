@@ -89,6 +89,8 @@ class Settings:
     """The members without a share that are forgotten soon after they stop."""
     hanging: frozenset[str] = frozenset()
     """The nodes that have fallen silent without closing their ports, so that they may still run."""
+    former_homes: frozenset[str] = frozenset()
+    """The datacenters whose keys were taken over, until all nodes have given way."""
     platform: str = ""
     """What has started the node that answers, and probably the others."""
 
@@ -199,11 +201,12 @@ def _unavailable(
             details = _needs(datacenter, lost, nodes.values()), *way_out
         yield _problem("keys_unavailable", CRITICAL, missing, since, text, *details)
         if datacenter["is_home"] and where and (is_lost or document["time"] - since >= _TAKEOVER_S):
-            yield _home_lost(document, datacenter["name"], missing, since)
+            yield _home_lost(document, datacenter["name"], missing, since, settings)
 
 
-def _home_lost(document: Document, home: str, missing: Sequence[str], since: float) -> Problem:
-    others = [one["name"] for one in document["datacenters"] if one["writable_ratio"] == 1]
+def _home_lost(
+    document: Document, home: str, missing: Sequence[str], since: float, settings: Settings
+) -> Problem:
     return _problem(
         "home_unavailable",
         CRITICAL,
@@ -211,9 +214,29 @@ def _home_lost(document: Document, home: str, missing: Sequence[str], since: flo
         since,
         f"The home {home} is unavailable",
         "So writes and quorum reads of its keys fail in the other datacenters, too.",
-        f"If {home} is lost, take its keys over. Writes that it has not sent yet are lost:" if others else "",
-        ("home", others[0], "--from", home, "--force") if others else "",
+        *_takeover(document, home, settings),
     )
+
+
+def _takeover(document: Document, home: str, settings: Settings) -> tuple[str, Sequence[str]]:
+    """Advice and a command. Both sides of a cut report the other as lost, and only one may act on that."""
+    others = [one for one in document["datacenters"] if one["writable_ratio"] == 1]
+    heir = next((one for one in others if one["name"] not in settings.former_homes), None)
+    if not others:
+        return "", ""
+    if heir is None:
+        return (
+            f"Reconnect or start {home}. Take its keys over only if it is lost for good: {others[0]['name']}"
+            " may still have to give way after a takeover, so writes could return that were given up.",
+            "",
+        )
+    advice = f"If {home} is lost, take its keys over. Writes that it has not sent yet are lost:"
+    if heir["is_home"]:
+        advice = (
+            f"Take over on one side only: {home} may only be cut off, and have taken the keys of"
+            f" {heir['name']}. In that case, reconnect it. {advice}"
+        )
+    return advice, ("home", heir["name"], "--from", home, "--force")
 
 
 def _is_cut(reported: Iterable[Trouble], nodes: Mapping[str, Mapping[str, Any]]) -> bool:
