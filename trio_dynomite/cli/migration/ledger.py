@@ -28,6 +28,7 @@ _PAGE = 1000
 _TABLES = """
 PRAGMA journal_mode = OFF;
 CREATE TABLE entries (db, key, payload, expires_ms, UNIQUE (db, key));
+CREATE TABLE found (db, key, payload, expires_ms, UNIQUE (db, key));
 CREATE TABLE seen (db, key, PRIMARY KEY (db, key)) WITHOUT ROWID;
 """
 
@@ -77,9 +78,18 @@ class Ledger:
         """The value of a key after all commands. It may have expired."""
         return self._memory.entry(name) if name in self._commands else self._stored(name)
 
-    def _stored(self, name: bytes) -> Entry | None:
+    def note_found(self, entry: Entry) -> None:
+        """Keep a value that the cluster had before the import."""
+        row = entry.database, entry.key, entry.payload, entry.expires_ms
+        self._file.execute("REPLACE INTO found VALUES (?, ?, ?, ?)", row)
+
+    def found(self, name: bytes) -> Entry | None:
+        """The value that `note_found` has kept."""
+        return self._stored(name, "found")
+
+    def _stored(self, name: bytes, table: str = "entries") -> Entry | None:
         place = split(name)
-        query = "SELECT payload, expires_ms FROM entries WHERE db = ? AND key = ?"
+        query = f"SELECT payload, expires_ms FROM {table} WHERE db = ? AND key = ?"
         row = self._file.execute(query, place).fetchone()
         return None if row is None else Entry(*place, *row)
 

@@ -151,9 +151,11 @@ class Replacer:
             async for keys in self.target.keys(database):
                 values = await self.read_all(database, keys) if self.starts_over else dict.fromkeys(keys)
                 for key, held in values.items():
-                    self.present[name_of(database, key)] = (
-                        whole_digest(held) if isinstance(held, Entry) else None
-                    )
+                    self.present[name_of(database, key)] = None
+                    if isinstance(held, Entry):
+                        known = self.present[held.name] = whole_digest(held)
+                        if has_expiring_fields(known):  # a digest cannot tell their expiry from a write
+                            self.ledger.note_found(held)
 
     async def distrust_copies(self) -> None:
         """After the cluster has lost writes, prepare to compare all keys without their last copies."""
@@ -412,6 +414,8 @@ class Replacer:
         if earlier and self.ledger.record.is_of_another_source(*split(name)):
             return False  # this source has not changed that value, but never had it, or has lost it
         known = earlier or self.present.get(name)
+        if known and not earlier and has_expiring_fields(known):
+            return self._is_among(held, [self.ledger.found(name)])
         return known is not None and matches(known, held, self.target.now_ms + DRIFT_MS, self.tolerance_ms)
 
     def _is_among(self, held: Entry | None, entries: Iterable[Entry | None]) -> bool:

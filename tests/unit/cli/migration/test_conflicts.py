@@ -281,3 +281,25 @@ def test_a_rehearsed_key_that_the_source_creates_again_during_the_copy_is_replac
 
     with closing(Ledger(Record.at(tmp_path / "record"))) as ledger:
         trio.run(copy, ledger)
+
+
+@pytest.mark.parametrize(
+    ("expires_ms", "later", "is_reported"),
+    [(5000, "HSET k kept 1", False), (5000, "HSET k kept 2", True), (1 << 45, "HSET k kept 1", True)],
+    ids=["expired", "also written", "deleted"],
+)
+def test_a_field_that_expires_before_its_hash_is_replaced_is_no_lost_write(
+    expires_ms: int, later: str, is_reported: bool
+) -> None:
+    async def copy(ledger: Ledger) -> None:
+        async with trio.open_nursery() as nursery:
+            target = OneKey(Options(seeds=(("host", 1),)), nursery, print)
+            target.held = entry(f"HSET k kept 1 brief 1; HPEXPIREAT k {expires_ms} FIELDS 1 brief")
+            replacer = Replacer(target, ledger, print, starts_over=True)
+            await replacer.note_present_keys()
+            target.held = entry(later)
+            await replacer.replace(0, {b"k": entry("HSET k new 1")})
+        assert (target.has_written, bool(replacer.overwritten)) == (True, is_reported)
+
+    with closing(Ledger()) as ledger:
+        trio.run(copy, ledger)
