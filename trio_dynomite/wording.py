@@ -1,8 +1,6 @@
 """Counts, values and exceptions as they stand in messages: with right plurals, and not as Python literals."""
 
 REPLACE_DATA = "check the disk, and give the node an empty directory or a backup"
-MOVE_WAITS = "The move waits for"
-"""Begins the sentence of a problem that commands show as the progress of a move."""
 RUN_AS = "DYNOMITE_RUN_AS"
 """The variable in which a script that starts this program says how it was typed, for suggested commands."""
 

@@ -14,7 +14,6 @@ from trio_dynomite.cli._nodes import targets, token
 from trio_dynomite.cli._program import suggested
 from trio_dynomite.cli._progress import Progress
 from trio_dynomite.cli._running import DONE, NO_ANSWER, RefusedError
-from trio_dynomite.wording import MOVE_WAITS
 
 PATH = "/api/plan"
 FIELDS = ("name", "datacenter", "rack", "weight", "slots", "target_slots", "is_leaving")
@@ -111,13 +110,13 @@ def watch(options: Namespace, plan: Document, is_done: Callable[[Document], bool
 
 def progress_text(plan: Document, document: Document) -> str:
     """One line on the moves."""
-    if stuck := [problem for problem in document["problems"] if problem["kind"] == "move_stuck"]:
-        return f"Stuck: {stuck[0]['detail']}"
+    details: dict[str, str] = {problem["kind"]: problem["detail"] for problem in document["problems"]}
+    if "move_stuck" in details:
+        return f"Stuck: {details['move_stuck']}"
     jobs = [job for job in document["work"] if job["kind"] == "move"]
     left, size = sum([job["slots_left"] for job in jobs]), sum([job["bytes"] for job in jobs])
-    sentences: list[str] = [one for problem in document["problems"] for one in problem["detail"].split(". ")]
-    if not left and (awaited := [one for one in sentences if one.startswith(MOVE_WAITS)]):
-        return awaited[0]
+    if not left and "slots_moving" in details:
+        return details["slots_moving"]
     if not plan["slots_to_move"]:
         return "The new owners serve; the former ones hand over the rest"
     copying = f"; {left:,} are left to copy, {words.size(size)} received" if jobs else ""

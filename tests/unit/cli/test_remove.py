@@ -33,10 +33,7 @@ def test_remove_refuses_an_empty_node_name(typed: Typed) -> None:
 
 
 def test_progress_says_what_the_move_waits_for_when_nothing_is_left_to_copy() -> None:
-    detail = "5 slots are moving. The move waits for db1.example to read the last writes. Their owners serve."
+    detail = "The move waits for db1.example to read the last writes. Slots to move: 5."
     cluster = {"problems": [{"kind": "slots_moving", "detail": detail}], "work": []}
 
-    assert (
-        _moves.progress_text(plan(1, "a"), cluster)
-        == "The move waits for db1.example to read the last writes"
-    )
+    assert _moves.progress_text(plan(1, "a"), cluster) == detail

@@ -20,7 +20,6 @@ from trio_dynomite.membership.seeds import joined
 from trio_dynomite.model import NodeState
 from trio_dynomite.storage.usage import NO_EVICTION
 from trio_dynomite.topology.steps import why_incomplete
-from trio_dynomite.wording import MOVE_WAITS
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.roster import Roster
@@ -277,10 +276,9 @@ def _of_moves(coordinator: Coordinator) -> Iterator[Trouble]:
         if cluster_map.incomplete:
             waiting = why_incomplete(min(cluster_map.incomplete))
             copying = f"{copying}; {waiting}" if slots else waiting
-        awaited = moves.awaited and f". {MOVE_WAITS} {moves.awaited}"
-        yield Trouble(
-            "slots_moving", reason=f"{copying}; nodes that leave: {leaving}{awaited}", figure=bool(awaited)
-        )
+        awaited = moves.awaited and f"the move waits for {moves.awaited}. "  # first: a progress line is cut
+        reason = f"{awaited}{copying[0].upper()}{copying[1:]}; nodes that leave: {leaving}"
+        yield Trouble("slots_moving", reason=reason, figure=bool(awaited))
     elif others := ", ".join(moves.from_file.with_other_list):
         yield Trouble("slots_moving", reason=f"the move waits for {others} to read the same [[nodes]]")
     elif moves.from_file.is_wanted and not moves.from_file.obstacle:
