@@ -19,6 +19,7 @@ from trio_dynomite import logs
 from trio_dynomite.backup.leading import Lead
 from trio_dynomite.config import load
 from trio_dynomite.config.file import ConfigFile
+from trio_dynomite.coordinator.coordinator import Coordinator
 from trio_dynomite.node import lifecycle, services
 from trio_dynomite.node.process import NodeProcess
 from trio_dynomite.node.reload import Reload
@@ -118,6 +119,13 @@ async def test_every_side_job_starts_again_and_leaks_no_socket(
             assert node.raw.gossip.send is not None
             await (await trio.open_tcp_stream(HOST, admin_port)).aclose()
 
+        # In the thread of handshakes, it costs one connection.
+        with monkeypatch.context() as patch:
+            patch.setattr(nodes[0].certificates.now.peers, "wrap_bio", fail)
+            nodes[1].supervisors.of_peer["a"].scope.cancel()
+            await until(lambda: nodes[0].coordinator.counters.internal_errors)
+        await until(are_linked)
+
 
 async def test_brief_jobs_of_a_node_with_redis_on_a_python_without_pidfds(
     cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
@@ -203,3 +211,20 @@ async def test_an_exception_while_syncing_ends_the_node_without_a_reply(
 
     with pytest.RaisesGroup(InjectedError, flatten_subgroups=True):
         await write()
+
+
+async def test_a_failed_commit_ends_the_node_although_a_snapshot_has_run_the_turn(
+    cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def make(saver: Snapshotter, time_ms: int) -> None:
+        fail_once(monkeypatch, Coordinator, "end")
+        saver.turn(lambda: None)
+
+    async def save() -> None:
+        async with running(cluster("a", f'[storage]\nsnapshot_every = "1h"\npath = "{tmp_path}"')) as (node,):
+            monkeypatch.setattr(Snapshotter, "make", make)
+            node.snapshots.want()
+            await trio.sleep_forever()
+
+    with pytest.RaisesGroup(InjectedError, flatten_subgroups=True):
+        await save()

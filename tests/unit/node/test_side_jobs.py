@@ -9,13 +9,16 @@ import pytest
 import trio
 
 from tests.tidy.source import PACKAGE, ROOT
+from trio_dynomite.cluster.recovery.collector import Collector
 from trio_dynomite.cluster.repair.comparison import Comparison
+from trio_dynomite.cluster.repair.handoff import Handoff
 from trio_dynomite.cluster.replication.replica import Replica
 from trio_dynomite.errors import UnreadableError
 from trio_dynomite.network.hub.hub import Hub
 from trio_dynomite.node.services import ESSENTIAL, WORKS_AFTER_S, Services, SideJobs
 from trio_dynomite.storage.saving import read_in_turn
 from trio_dynomite.testing.sim_cluster import SimCluster
+from trio_dynomite.testing.stories.checker import check
 
 pytestmark = pytest.mark.usefixtures("few_slots")
 REPAIRING = {"repair.interval": 0.5}
@@ -139,6 +142,7 @@ def test_a_node_serves_while_all_steps_fail_and_catches_up_afterwards(monkeypatc
     cluster.wait(2)
     for at in range(3):
         assert cluster.ask("a1", f"SET key{at} value", f"SET brief{at} value PX 10") == "OK"
+    assert "db1" not in cluster.ask("a1", "SELECT 1", "SET key value", "INFO keyspace")
     cluster.start("c1")
     cluster.wait(2)
     cluster.status("b1")
@@ -150,6 +154,7 @@ def test_a_node_serves_while_all_steps_fail_and_catches_up_afterwards(monkeypatc
     turn.attempt = attempt
     cluster.wait(7)
     assert cluster.problems("b1") == {}
+    assert "db1" in cluster.info("a1", "keyspace")
     assert not any([peer.hints for peer in cluster._node("a1").coordinator.roster.peers.values()])
     assert cluster._node("a1").coordinator.repair.compared
 
@@ -197,3 +202,24 @@ def test_expiry_goes_on_after_a_slice_has_failed(monkeypatch):
     cluster.ask("a1", "SET key value PX 10")
     cluster.wait(3)
     assert (failed, coordinator.store.key_count(0, len(coordinator.store.records) - 1)) == (["expiry"], 0)
+
+
+@pytest.mark.slow
+def test_tombstones_that_a_failed_step_has_left_go_in_a_later_round(monkeypatch):
+    cluster = SimCluster.started("a1 b1", settings={**REPAIRING, "repair.tombstone_grace": 0.3})
+    failed = [tolerant(cluster, name) for name in ("a1", "b1")]
+    fail_once(monkeypatch, Collector, "collect")
+    cluster.ask("a1", "SET key value", "DEL key")
+    cluster.wait_until(lambda: any(failed) and not cluster.total("tombstones"))
+    assert sorted(failed) == [[], ["tombstone collection"]]
+
+
+@pytest.mark.slow
+def test_a_failed_handoff_begins_again_and_loses_no_key(monkeypatch):
+    story = check("wait 2; edit a1 a2; start a2; restart a1; end", nodes="a1")
+    cluster = story.stage.cluster
+    failed = tolerant(cluster, "a1")
+    fail_once(monkeypatch, Handoff, "_forget")
+    cluster.wait_until(lambda: failed and cluster._node("a1").coordinator.repair.handoff.is_done)
+    story.then("read a1")
+    assert failed == ["handing over slots"]

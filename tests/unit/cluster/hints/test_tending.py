@@ -8,6 +8,7 @@ import pytest
 import trio
 
 from tests.unit.cluster.hints.log_subject import effects
+from tests.unit.node.test_side_jobs import InjectedError, fail_once
 from trio_dynomite.cluster.hints import folder as folder_module
 from trio_dynomite.cluster.hints.folder import DiskFolder
 from trio_dynomite.cluster.hints.keeper import HintKeeper
@@ -122,3 +123,21 @@ async def test_hints_are_still_written_after_the_hint_log_task_is_cancelled(tmp_
         nursery.cancel_scope.cancel()
     subject.miss(b"a")
     assert Subject(tmp_path).pending() == [b"a"], "turns go on writing"
+
+
+@pytest.mark.parametrize("method", ["append", "sync"])
+async def test_a_log_is_rewritten_after_a_bug(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, nursery: trio.Nursery, method: str
+) -> None:
+    async def work() -> None:
+        subject.miss(b"a")
+        await subject.task.run()
+
+    subject = Subject(tmp_path)
+    fail_once(monkeypatch, DiskFolder, method)
+    with pytest.raises(InjectedError):
+        await work()
+    assert subject.keeper.failure() == "internal error (InjectedError)"
+    nursery.start_soon(subject.task.run)
+    await wait_until(lambda: not subject.keeper.failure())
+    assert Subject(tmp_path).pending() == [b"a"]

@@ -65,6 +65,14 @@ class Census:
             self._go_on()
 
     def _go_on(self) -> None:
+        self.coordinator.turn.aside("counting keys", self._count, self._give_up)
+        self._answer()
+
+    def _give_up(self) -> None:
+        """Let INFO have the earlier result, rather than a partial one or none."""
+        self._left, self._counted = deque(), dict(self._tallies)
+
+    def _count(self) -> None:
         store, room = self.coordinator.store, _A_TURN
         while self._left and room > 0:
             (start, left), slots = self._left[0], list[int]()
@@ -86,7 +94,6 @@ class Census:
                 self._left.popleft()
             if self._left and room <= 0:
                 self.coordinator.turn.soon(self._go_on)
-        self._answer()
 
     def _answer(self) -> None:
         now_s = perf_counter()
