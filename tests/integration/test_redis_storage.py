@@ -195,6 +195,39 @@ def test_appendfsync_reaches_the_managed_server(node: LocalNode) -> None:
             assert server.redis.config_get("appendfsync") == {"appendfsync": value}
 
 
+def test_waitaof_makes_the_managed_server_sync(node: LocalNode) -> None:
+    server = ServerSide(node).redis
+    with redis.Redis(port=node.port) as client, server.monitor() as monitor:
+        assert (client.config_get("appendonly"), client.info()["aof_enabled"]) == ({"appendonly": "yes"}, 1)
+        client.set("order", 1)
+        assert client.waitaof(1, 0, 0) == [1, 0]
+        # MONITOR omits CONFIG, which goes around this write.
+        assert any(
+            one["command"].startswith("HSET") and one["command"].endswith(" T ") for one in monitor.listen()
+        )
+    wait_until(lambda: server.info("commandstats")["cmdstat_config|set"]["calls"] >= 3, "it is set and reset")
+    assert server.config_get("appendfsync") == {"appendfsync": "everysec"}
+
+
+def test_parameters_of_eviction_reach_the_managed_server(node: LocalNode) -> None:
+    server = ServerSide(node).redis
+    wanted = {"maxmemory": "40000000", "maxmemory-policy": "allkeys-lfu", "lfu-log-factor": "3"}
+    with redis.Redis(port=node.port) as client:
+        assert client.config_set(*[word for pair in wanted.items() for word in pair])
+        assert client.config_get(*wanted) == wanted
+        for number in range(100):
+            client.set(f"key:{number}", "x" * 100_000)
+        wait_until(lambda: client.dbsize() < 70, "the node evicts")
+        assert server.config_get(*wanted) == wanted | {"maxmemory": str(1 << 60)}
+        assert server.info()["evicted_keys"] == 0
+
+        client.config_set("maxmemory-policy", "noeviction", "maxmemory", "50mb")
+        client.set("after", 1)
+        assert server.config_get("maxmemory") == {"maxmemory": str(50 << 20)}
+        with pytest.raises(redis.ResponseError, match="samples as many keys as it needs"):
+            client.config_set("maxmemory-samples", 9)
+
+
 def test_refused_write_keeps_the_storage_connection(node: LocalNode) -> None:
     """Full of a sudden, before anybody looked: who was writing does not know what became of it."""
     server = ServerSide(node)

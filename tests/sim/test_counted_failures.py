@@ -49,6 +49,35 @@ def test_error_metrics_equal_the_errors_that_clients_got(is_noticed: bool, has_c
     assert {word: cluster.metric("a1", f'failed_total{{error="{word}"}}') for word in failures} == failures
 
 
+@pytest.mark.parametrize("has_core", [False, True])
+def test_oom_is_counted_once_by_the_clients_node(has_core: bool) -> None:
+    cluster = SimCluster.started(has_core=has_core, settings={"limits.max_memory": 1000})
+    cluster.ask_each("a1", [f"SET {cluster.key_of(node, 'large')} {'x' * 2000}" for node in cluster.nodes])
+    cluster.wait(1)
+    cluster.ask("a1", "CONFIG RESETSTAT")
+    writes = ("SET {0} 1", "SET {0} 1; INCR {0}; GET {0}", "MULTI; SET {0} 1; EXEC", REQUESTS[3][:-1] + "{0}")
+
+    replies = [
+        reply
+        for node in ("a1", "c1")
+        for text in writes
+        for reply in cluster.connect("a1").pipeline(*text.format(cluster.key_of(node)).split(";"))
+    ]
+
+    assert sum(["OOM " in str(reply) for reply in replies]) == 10
+    assert counted_errors(cluster, "a1") == {"OOM": 10, "EXECABORT": 2}
+    assert cluster.metric("a1", 'failed_total{error="OOM"}') == 10
+    assert not counted_errors(cluster, "c1")
+
+
+def test_errors_of_routing_and_of_scripts_are_counted() -> None:
+    cluster = SimCluster.started("a1")
+    for request in ("SCAN x", "FLUSHALL x", "MSET a 1 b", "EVAL error(1) 1 a", "EVAL error(1) 0"):
+        cluster.ask("a1", "CONFIG RESETSTAT")
+        assert cluster.ask("a1", request).startswith("ERR")
+        assert counted_errors(cluster, "a1") == {"ERR": 1}, request
+
+
 def test_errors_of_commands_are_counted_once_in_wrappers_and_repeated_runs() -> None:
     cluster = SimCluster.started()
     client, unknown = cluster.connect("a1", "DC_ONE"), "a" * 40

@@ -116,9 +116,11 @@ class NodeCollector(Collector):
     def _requests(self) -> Iterator[Metric]:
         server = self.server
         yield _counter("requests", "Commands of clients", [({}, server.statistics.commands)])
-        words = [failure[1:].decode() for failure in FAILURES]
+        words = [*[failure[1:].decode() for failure in FAILURES], "OOM"]
         failures = [({"error": word}, server.statistics.tallies.errors.get(word, 0)) for word in words]
-        yield _counter("failed", "Requests that the cluster could not answer, by error", failures)
+        yield _counter(
+            "failed", "Requests that the cluster could not answer or had no room for, by error", failures
+        )
         yield HistogramMetricFamily(
             f"{PREFIX}request_duration_seconds",
             "Time from a request's last byte to its reply, other nodes included",

@@ -114,6 +114,12 @@ class Redis:
         """Whether the node evicts to keep a managed server below `memory`, which that server is not told."""
         return self.stamps and self.address is None and self.memory > 0 and self.memory_policy != "noeviction"
 
+    @property
+    def server_maxmemory(self) -> int:
+        """The `maxmemory` of a managed server. If the node evicts, it is never reached. With none, Redis
+        would give all keys with the same small integer one value, and so one time of their last use."""
+        return 1 << 60 if self.is_limited_by_node else self.memory
+
 
 @frozen(kw_only=True)
 class Memcached:

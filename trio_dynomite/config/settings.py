@@ -316,6 +316,13 @@ class Settings:
         each = [(node.name, self.of_node(node.name)) for node in self.nodes]
         return frozenset(name for name, own in each if own.records_outlive_node or own.storage.snapshot_every)
 
+    @property
+    def memory_policy(self) -> str:
+        """The `maxmemory-policy` of a node's storage. That of an external Redis is known only to it."""
+        if self.storage.engine == kinds.REDIS:
+            return self.redis.memory_policy
+        return "allkeys-lru" if self.storage.engine == kinds.MEMCACHED else self.limits.max_memory_policy
+
     def of_node(self, name: str) -> "Settings":
         """As they are for node `name`, with its own engine and server. Raises KeyError."""
         node = self.node(name)

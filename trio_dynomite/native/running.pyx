@@ -282,6 +282,22 @@ cdef bint _may_have_sent(Runner runner, Command command) except -1:
     return command is not runner.placer.commands.evalsha or runner.host.scripts.calls.has_run
 
 
+cdef inline int _run_in_cache(
+    Runner runner, ReplicaSet replica_set, Command command, Request* request, Buffer* out, int resp
+) except -1:
+    """As `run_natively`, for a table that is a cache. Its entries have no room for uses, so `HotKeys` has them."""
+    cdef Keyspace keyspace = runner.keyspace
+    cdef uint64_t hits = keyspace.hits
+    cdef int at = request.first
+    if not runner.run_natively(replica_set.effects, command, request, out, resp):
+        return 0
+    if keyspace.is_followed and keyspace.hits != hits and not command.writes and runner.host.accesses is not None:
+        while at <= request.last:
+            runner.host.accesses.note_read(request.slot, request.args[at][:request.sizes[at]])
+            at += request.step
+    return 1
+
+
 cdef int _run_on_disk(
     Runner runner, ReplicaSet replica_set, Command command, Request* request, Buffer* out, int resp
 ) except -1:
@@ -289,7 +305,7 @@ cdef int _run_on_disk(
     cdef size_t before = out.size
     cdef bytes reply
     try:
-        if runner.run_natively(replica_set.effects, command, request, out, resp):
+        if _run_in_cache(runner, replica_set, command, request, out, resp):
             return 0
     except Exception as error:
         out.size, runner.keyspace.effects = before, None
@@ -313,7 +329,7 @@ cdef int _run_on_server(
         is_native = cache.table.held(place.slot, request.args[at], request.sizes[at]) != NULL
         at += request.step
     try:
-        if not (is_native and runner.run_natively(replica_set.effects, command, request, out, resp)):
+        if not (is_native and _run_in_cache(runner, replica_set, command, request, out, resp)):
             runner.call(replica_set, command, request, out, resp)
             runner.has_news |= cache.has_others_changed()
     finally:

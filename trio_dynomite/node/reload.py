@@ -17,7 +17,7 @@ from trio_dynomite.config.edits import ACCESS, USERS, AnyEdit
 from trio_dynomite.config.file import ConfigFile
 from trio_dynomite.config.homes import edits_for
 from trio_dynomite.errors import ConfigError
-from trio_dynomite.logs import get_logger
+from trio_dynomite.logs import configure, get_logger
 from trio_dynomite.node.process import NodeProcess
 from trio_dynomite.protocol.replies import OK, error, simple
 from trio_dynomite.server.answers.config import rewrite
@@ -112,6 +112,7 @@ class Reload:
         last, self.node = (self.node or node).server.settings, node
         node.server.troubles.reasons["reload_failed"] = lambda: self._failure
         node.server.troubles.reasons["events_overridden"] = lambda: missing_events(node.server, self.settings)
+        node.server.set_log_level = partial(configure, node.name)
         apply(node.server, self.started_with, evolve(self.settings, cluster=last.cluster, nodes=last.nodes))
         if self.file is not None:
             node.server.users.file_id = self.file.access_id(boot_id() or socket.gethostname())

@@ -62,9 +62,6 @@ REDIS_PING, MEMCACHED_PING = packed("PING"), b"version\r\n"
 _UNLIMITED = 1 << 62
 """Read from the server however much output waits for it. If neither side read, both would block. `has_room`
 of the pipe is the limit."""
-_NEVER_REACHED = 1 << 60
-"""The `maxmemory` of a server for which the node evicts. With none, Redis gives all keys with the same small
-integer one value, and so one time of their last use."""
 
 
 @define(kw_only=True)
@@ -207,7 +204,7 @@ def facts_of(connection: Connection, managed: ManagedServer | None) -> dict[str,
 def _managed_redis(redis: Redis, folder: Path) -> ManagedServer:
     # Without timestamps, every session begins with an empty server.
     options = RedisOptions(
-        memory=_NEVER_REACHED if redis.is_limited_by_node else redis.memory,
+        memory=redis.server_maxmemory,
         policy=redis.memory_policy,
         append_only=redis.append_only if redis.stamps else "no",
         modules=redis.modules,

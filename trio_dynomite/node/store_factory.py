@@ -199,13 +199,14 @@ def _on_redis(settings: Settings, path: Path) -> Callable[[Partitioner], Store]:
     # Of a server that has a file, and was started by the node, the disk is looked at.
     has_disk = settings.redis.address is None and settings.redis.append_only != NO_FILE
     room = Room(partial(_room_in, path), settings.storage.reserve) if has_disk else Room()
+    room.is_external = settings.redis.address is not None
     if settings.redis.is_limited_by_node:
         room.managed = settings.redis.memory, settings.redis.memory_policy
 
     def on_server(partitioner: Partitioner) -> Store:
         slot_of = compiled("ring", "slot_function", attrgetter("slot"))(partitioner)  # a fetch calls it often
         driver, cache_bytes = RedisDriver(slot_of), settings.storage.cache
-        return listed_store_class()(
+        store = listed_store_class()(
             slot_of,
             driver=driver,
             cache_bytes=cache_bytes,
@@ -213,6 +214,9 @@ def _on_redis(settings: Settings, path: Path) -> Callable[[Partitioner], Store]:
             room=room,
             partitioner=partitioner.fingerprint.encode(),
         )
+        if has_disk:
+            store.has_file(appendfsync=settings.redis.append_only)
+        return store
 
     return on_server
 

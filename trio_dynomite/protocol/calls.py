@@ -209,6 +209,35 @@ class WaitForReplicas(NodeCall):
     timeout_s: float
 
 
+class SyncDisk(NodeCall):
+    """Asks a replica to sync what it has acknowledged. The answer is whether it has."""
+
+    name = b"sync disk"
+
+
+class Synced(Fields):
+    """Answers `WaitForDisks`, for a replica set whose primary the node is."""
+
+    replica_set: int
+    local: int
+    """1 if its own disk has the writes."""
+    replicas: int
+
+
+class WaitForDisks(NodeCall):
+    """WAITAOF: asks a primary which disks have its writes."""
+
+    name = b"wait for disks"
+    datacenter: str
+    need: int
+    timeout_s: float
+
+    @classmethod
+    def read_answer(cls, value: Any) -> Any:
+        """Unpack a list of `Synced`."""
+        return [checked(one, Synced) for one in value] if isinstance(value, list) else None
+
+
 class KeysRead(NodeCall):
     """Sends a primary the keys that were read on another node, for eviction."""
 
@@ -310,6 +339,30 @@ class KillClients(ListClients):
     """CLIENT KILL ID: the answer is the number of clients that matched."""
 
     name = b"kill"
+
+
+class UnblockClient(NodeCall):
+    """CLIENT UNBLOCK: the answer is whether the node has this client, and it was blocked."""
+
+    name = b"unblock"
+    client: int
+    as_error: bool
+
+
+class FindClient(NodeCall):
+    """CLIENT TRACKING REDIRECT: the node that has this client answers with its name."""
+
+    name = b"find client"
+    client: int
+
+
+class TellClient(NodeCall):
+    """Sends an invalidation to the target of a REDIRECT. The answer is whether it is still connected."""
+
+    name = b"tell client"
+    client: int
+    keys: bytes | None
+    """An encoded array; None for all keys."""
 
 
 class KeyEvents(NodeCall):

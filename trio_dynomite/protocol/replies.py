@@ -32,11 +32,20 @@ _FAILURE = re.compile(
     rb"-(NOREPLICAS |MISCONF |OVERLOADED .*\(limits\.|TIMEOUT (DC_|the connection to |.* answer)"
     rb"|UNKNOWN (only a part of the keys |.* (may be kept|may have happened|has the write)\r?$))"
 )
+_REFUSAL = re.compile(
+    rb"-((EXECABORT Transaction discarded because of: )?OOM (command not allowed|allow-oom)"
+    rb"|SKIPPED |CROSSSLOT |ERR (internal error; |.* cannot read some keys ))"
+)
 
 
 def is_failure(reply: bytes) -> bool:
     """Whether a reply is one of FAILURES. A script's own error can begin with the same word."""
     return reply.startswith(FAILURES) and _FAILURE.match(reply) is not None
+
+
+def is_refusal(reply: bytes) -> bool:
+    """Whether a reply is a failure, or another error that any node may make without running the command."""
+    return reply[:1] == b"-" and (_REFUSAL.match(reply) is not None or is_failure(reply))
 
 
 def bulk(value: bytes) -> bytes:

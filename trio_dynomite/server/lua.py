@@ -42,7 +42,7 @@ from trio_dynomite.errors import CommandError
 from trio_dynomite.model import Level
 from trio_dynomite.native import lua_bridge
 from trio_dynomite.protocol.calls import Publish, PublishToShard
-from trio_dynomite.protocol.replies import OK, PONG, ZERO, bulk, integer
+from trio_dynomite.protocol.replies import OK, PONG, ZERO, bulk, integer, text_of
 from trio_dynomite.server.answers.answer import time_reply, timeout_ms
 from trio_dynomite.server.script_clock import ScriptClock
 from trio_dynomite.storage.undo import Undo
@@ -51,6 +51,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.coordinator import Coordinator
     from trio_dynomite.server.server import Server
     from trio_dynomite.server.session import Session
+    from trio_dynomite.storage.keyspace import StoreKeyspace
 
 SCRIPTS = b"scripts"
 _CALLS = ("fcall", "fcall_ro")
@@ -106,6 +107,7 @@ def host_scripts(server: Server) -> ScriptHost:
         seed=coordinator.keyspace.rng.randrange(1 << 31),
         is_full=lambda: coordinator.eviction.is_full,
         on_no_room=partial(_count_no_room, coordinator),
+        on_error=partial(_count_error, server),
         log=lambda level, text: coordinator.log(
             "script.log", level=level, text=text.decode("utf-8", "replace")
         ),
@@ -122,6 +124,14 @@ def recall_libraries(server: Server) -> None:
     """Load the libraries that the open store has."""
     if stored := server.coordinator.store.metadata.libraries:
         server.coordinator.keyspace.clock.observe(_merge(server, msgspec.msgpack.decode(stored)))
+
+
+def _count_error(server: Server, keyspace: StoreKeyspace, reply: bytes) -> None:
+    count = partial(server.statistics.tallies.gave_error, text_of(reply[1:-2]))
+    if keyspace.reach is None:
+        count()
+    else:  # this run may be undone and repeated
+        keyspace.reach.errors.append(count)
 
 
 def _count_no_room(coordinator: Coordinator) -> None:

@@ -278,7 +278,7 @@ class Place:
             if failure:
                 self.failure = failure
                 self.session.unanswered.replica_set = None  # now pushes on that replica set must wait, too
-            if self.failure or (self.specs and b"\n-" in reply):
+            if reply[:1] == b"-" or (self.specs and b"\n-" in reply):
                 for result in elements(b"*\r\n" + reply):
                     self.session.server.statistics.tallies.answered(result)
             self.session.touch()

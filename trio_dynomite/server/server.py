@@ -126,6 +126,8 @@ class Server:
     """Sends changes of users to the other nodes, and calls its argument when they have them."""
     rewrite: Callable[[Callable[[bytes], None]], None] | None = None
     """CONFIG REWRITE: writes the configuration file, and calls what it is given with the reply."""
+    set_log_level: Callable[[str], None] = lambda level: None
+    """Takes a level as `--log-level` does."""
     gate: Gate = permission.refusal
     pubsub: PubSub = field(factory=PubSub)
     audience: Audience = field(init=False)

@@ -62,6 +62,7 @@ _CORE_MODES = GATED | MULTI | SUBSCRIBED | TRACKING
 """The modes that the native core knows (`native/modes.pxi`)."""
 _HALF_CLOSE_S = 0.25
 """A client that closes later than this after a blocking command has given up, and must take nothing."""
+_ERROR = ord("-")
 _SHORT = 32
 """Shorter replies are no errors of the cluster, and are not counted: the 64 KB of commands that a turn reads
 cannot make too many of them."""
@@ -272,6 +273,7 @@ class Session(Paced):
                 self._last_words = b""
             else:
                 self._last_words = replies.error(f"ERR Protocol error: {mistake}")
+                self.server.statistics.tallies.gave_error("ERR")
             self._end_in_error()
 
     @property
@@ -399,9 +401,11 @@ class Session(Paced):
 
     def _note_long_reply(self, reply: bytes, quick: CommandSpec | None) -> None:
         """Look for an error of the cluster in an immediate reply. `quick`: its command, if that is quick."""
-        if not is_failure(reply):
+        if reply[0] != _ERROR:
             return
         self.server.statistics.tallies.answered(reply)
+        if not is_failure(reply):
+            return
         if self._queue and self._queue[-1].reply is reply:
             self._queue[-1].failure = reply
         else:
@@ -506,7 +510,8 @@ class Session(Paced):
             refusal := self.server.functions.refusal(self, spec, args)
         ):
             return guards.refuse(self, spec, refusal)
-        started = perf_counter()
+        tallies, started = self.server.statistics.tallies, perf_counter()
+        errors = tallies.error_replies
         if spec.routing is Routing.SESSION:
             reply = self._answer(spec, args)
         else:
@@ -524,7 +529,9 @@ class Session(Paced):
                 self.last_blocking = spec, args
             if reply is None and spec.write:
                 self.unanswered.add_requests(router, [(spec, args)])
-        self.server.statistics.tallies.ran(self, spec.name, args, perf_counter() - started)
+        if reply and reply[0] == _ERROR and tallies.error_replies == errors:  # routing has refused it
+            tallies.gave_error(replies.text_of(reply[1:-2]))
+        tallies.ran(self, spec.name, args, perf_counter() - started)
         return reply
 
     def share_for(self, spec: CommandSpec) -> Callable[[ReplicaSet], bool] | None:
@@ -604,7 +611,7 @@ class Session(Paced):
             if spreads and self.is_fetched_for and self.is_waiting:
                 return lambda: self.is_waiting
             is_apart = spreads or spec.gather is not Gather.NO or spec.blocking is not None
-            if (is_apart or spec.name == "wait") and self.lanes.are_busy:
+            if (is_apart or spec.name in ("wait", "waitaof")) and self.lanes.are_busy:
                 return lambda: self.lanes.are_busy
             if writes and self.pending_reads:
                 return lambda: self.pending_reads

@@ -23,9 +23,10 @@ from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.coordinator.replication.invalidation import FLUSHED, Invalidation
 from trio_dynomite.coordinator.requests.internal_commands import RUNS_SCRIPTS
 from trio_dynomite.data.databases import key_of, split
-from trio_dynomite.protocol.replies import NULL, bulk, bulk_array
-from trio_dynomite.server.modes import GATED, MULTI, SUBSCRIBED, TRACKING
+from trio_dynomite.protocol.replies import bulk_array
+from trio_dynomite.server.modes import GATED, MULTI, TRACKING
 from trio_dynomite.server.outbox import Place
+from trio_dynomite.server.redirects import Redirects, invalidation
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.replication.batch import Waiter
@@ -33,7 +34,6 @@ if TYPE_CHECKING:
     from trio_dynomite.server.server import Server
     from trio_dynomite.server.session import Session
 
-CHANNEL = b"__redis__:invalidate"
 _QUIET_S = 0.2
 """A flush is over when no part of it was reported for this time."""
 _COMPOUND = RUNS_SCRIPTS | {"exec"}
@@ -46,6 +46,8 @@ class Tracking:
 
     redirect: int = 0
     """The id of the client that is notified instead; 0: itself."""
+    redirect_node: str | None = None
+    """The node of that client, if it is another one."""
     prefixes: tuple[bytes, ...] | None = None
     """The prefixes in BCAST mode."""
     opt_in: bool = False
@@ -55,7 +57,7 @@ class Tracking:
     caching: bool | None = None
     """The value of CLIENT CACHING for the next command."""
     is_broken: bool = False
-    """Whether the client that it redirects to has disconnected."""
+    """Whether the client that it redirects to has disconnected, or cannot be reached."""
     last: tuple[CommandSpec, list[bytes]] | None = None
     """Its last request, if that had to wait."""
 
@@ -113,9 +115,11 @@ class TrackingTable:
     _notified: Counter[bytes] = field(factory=Counter)
     """Writes of this turn whose sender is known and that were already reported."""
     following: Invalidation = field(init=False)
+    redirects: Redirects = field(init=False)
 
     def __attrs_post_init__(self) -> None:
         coordinator = self.server.coordinator
+        self.redirects = Redirects(coordinator, self.server.sessions, self.server.after)
         coordinator.store.watched.tracked, coordinator.store.watched.prefixes = self.readers, self.prefixes
         self.following = Invalidation(
             coordinator.node,
@@ -375,18 +379,11 @@ class TrackingTable:
     def _send_to(self, session: Session, keys: list[bytes] | None, packed: bytes | None) -> None:
         tracking = session.tracking
         assert tracking is not None
-        target: Session | None = session
-        if tracking.redirect:
-            target = self.server.sessions.get(tracking.redirect)
-            tracking.is_broken = target is None
-        if target is None:
-            if session.resp == 3:
-                session.push(b">2\r\n$21\r\ntracking-redir-broken\r\n:%d\r\n" % tracking.redirect)
-        elif target.resp == 3:
-            message = b">2\r\n$10\r\ninvalidate\r\n" + (packed or NULL[3])
-            if target is session and session.is_overtaken and tracking.concerns_last(keys):
+        if tracking.redirect not in (0, session.id):
+            self.redirects.send(session, tracking, packed)
+        elif session.resp == 3:
+            message = invalidation(packed)
+            if session.is_overtaken and tracking.concerns_last(keys):
                 # The reply may be older than this write, and the key is no longer remembered.
                 session.push_after_reply(message)
-            target.push(message)
-        elif target is not session and target.modes & SUBSCRIBED:
-            target.push(b"*3\r\n$7\r\nmessage\r\n" + bulk(CHANNEL) + (packed or NULL[2]))
+            session.push(message)

@@ -130,6 +130,10 @@ class StoreKeyspace(Reads):
         """The time for replies."""
         return self.clock.now_ms
 
+    def track(self, accesses: Usage | None) -> None:
+        """Set `accesses`."""
+        self.accesses = accesses
+
     def event(self, name: str, key: bytes) -> None:
         """Report that `name` happened to `key`."""
         if self.on_event is not None:

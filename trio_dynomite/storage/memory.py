@@ -13,7 +13,7 @@ from attrs import define, field
 from trio_dynomite.commands.keyspace import Chance
 from trio_dynomite.data.databases import HIDDEN
 from trio_dynomite.data.effect import Flat
-from trio_dynomite.data.record import Record
+from trio_dynomite.data.record import EXPIRES, VALUE, Record, has_body
 from trio_dynomite.data.stamp import HybridClock
 from trio_dynomite.model import ENGINES, Capabilities
 from trio_dynomite.native import why_missing
@@ -21,11 +21,15 @@ from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.expiry_index import ExpiryIndex
 from trio_dynomite.storage.in_core import BodiesInCore
 from trio_dynomite.storage.listing import Tally
+from trio_dynomite.storage.sizes import weight
 from trio_dynomite.storage.store import Store
 from trio_dynomite.storage.usage import Usage
 
 if TYPE_CHECKING:
     from trio_dynomite.native.expiry import Calendar
+
+_STRING, _DATED_STRING = 72, 122
+"""What the core's table adds to a key and its value, on average (`_count` in `native/records.pyx`)."""
 
 
 @define(repr=False)
@@ -39,6 +43,10 @@ class MemoryStore(Store):
     def __attrs_post_init__(self) -> None:
         super().__attrs_post_init__()
         self.records = [{} for _ in range(SLOTS)]
+
+    def weight_of(self, key: bytes, record: Record) -> int:
+        """Return about the bytes with which `usage` counts a record that has a value."""
+        return weight(key, record)
 
     def freeze(self) -> None:
         """Hide the slots' dictionaries from the garbage collector.
@@ -76,6 +84,12 @@ class NativeStore(BodiesInCore, MemoryStore):
     def set(self, slot: int, key: bytes, new: Record, before: int | None = None) -> None:
         """As in `Store`. A new body is copied into the core's containers."""
         super().set(slot, key, self._bodies.adopted(new), before)
+
+    def weight_of(self, key: bytes, record: Record) -> int:
+        """As in `MemoryStore`."""
+        if has_body(record):
+            return weight(key, record)
+        return (_DATED_STRING if record[EXPIRES] else _STRING) + len(key) + len(record[VALUE])
 
     def commit(self) -> None:
         """Free a part of the large bodies and huge slots that were deleted."""

@@ -11,9 +11,11 @@ from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.reads import NOT_READ
 from trio_dynomite.storage.sequences import ListView, StreamView
 from trio_dynomite.storage.store import Store
+from trio_dynomite.storage.usage import HotKeys, Usage
 from trio_dynomite.storage.views import HashView, SetView, SortedSetView
 
 _VIEWS = (HashView, SetView, SortedSetView, ListView, StreamView)
+_OPENERS = ("hash_at", "set_at", "sorted_set_at", "list_at", "stream_at", "string_at")
 
 
 @define(repr=False, eq=False)
@@ -32,20 +34,26 @@ class NativeKeyspace(StoreKeyspace):
     expire: Callable[..., None] = field(init=False)
     delete: Callable[..., bool] = field(init=False)
 
+    _access: Any = field(init=False)
+
     def __attrs_post_init__(self) -> None:
         from trio_dynomite.native.views import Access  # compiled, or not
 
         assert isinstance(self.store, BodiesInCore)
-        access = Access(self.store.merger, self, StoreKeyspace, _VIEWS, NOT_READ)
-        self.hash_at, self.set_at, self.sorted_set_at = access.hash_at, access.set_at, access.sorted_set_at
-        if self.store.capabilities.is_remote:  # its lists and streams note their changes in Python
-            self.list_at = partial(StoreKeyspace.list_at, self)
-            self.stream_at = partial(StoreKeyspace.stream_at, self)
-        else:
-            self.list_at, self.stream_at = access.list_at, access.stream_at
-        self.string_at, self.patch = access.string_at, access.patch
-        self.kind, self.expires_ms = access.kind, access.expires_ms
+        self._access = access = Access(self.store.merger, self, StoreKeyspace, _VIEWS, NOT_READ)
+        self.patch, self.kind, self.expires_ms = access.patch, access.kind, access.expires_ms
         self.expire, self.delete = access.expire, access.delete
+        self.track(None)
+
+    def track(self, accesses: Usage | None) -> None:
+        """As in `StoreKeyspace`. The core's views report reads only to the core's `Usage`."""
+        self.accesses = accesses
+        # The lists and streams of a storage server note their changes in Python.
+        in_python = ("list_at", "stream_at") if self.store.capabilities.is_remote else ()
+        for name in _OPENERS:
+            is_python = name in in_python or isinstance(accesses, HotKeys)
+            opener = partial(getattr(StoreKeyspace, name), self) if is_python else getattr(self._access, name)
+            setattr(self, name, opener)
 
 
 def keyspace_class(store: Store) -> type[StoreKeyspace]:

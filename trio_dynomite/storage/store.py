@@ -24,7 +24,7 @@ These hold after every call, and `tests/conformance/test_contract.py` checks the
   confirmed later, the store has a `gate` that holds replies back.
 """
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from math import inf
 from typing import Any, ClassVar, TypeVar
@@ -164,6 +164,8 @@ class Store(Listing):
     """What waits for the end of a congestion."""
     gate: Gate | None = None
     """Holds replies until storage confirms the writes; None if that happens within the turn."""
+    sync: Callable[[Callable[[str | None], None]], None] | None = None
+    """Requests a sync of all earlier turns, and calls back with the error or None. None without own files."""
     usage: Usage | None = None
     """The memory that keys take, if `maxmemory` is set."""
 
@@ -185,6 +187,10 @@ class Store(Listing):
         """Confirm only writes that are synced to disk, or return to the setting of the start.
 
         It is only for a store with files of its own, which has started without that."""
+        raise NotImplementedError
+
+    def limit_server(self, limit: int, policy: str, parameters: Mapping[str, object]) -> None:
+        """Keep a managed Redis below `limit` by this policy, and give it these parameters."""
         raise NotImplementedError
 
     def freeze(self) -> None:

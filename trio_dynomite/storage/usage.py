@@ -29,6 +29,8 @@ _KEPT = 16
 _ROUNDS, _WALKED = 24, 2000
 """If so many rounds find no key that may be evicted, so many keys are tried in order."""
 _TOMBSTONE = 260
+HOT_KEYS_MAX = 10_000
+"""Then the less used half is forgotten."""
 
 
 def waste(key: bytes, record: Record) -> int:
@@ -203,3 +205,25 @@ class Usage:
 
     def _worth(self, key: bytes) -> tuple[int, int]:
         return self.frequency(0, key) if self.by_frequency else 0, self._ranks.get(key, 0)
+
+
+@define(repr=False, eq=False)
+class HotKeys(Usage):
+    """The uses of the most used keys, for a store whose keys need not fit into memory. It weighs nothing."""
+
+    def wrote(self, keys: list[bytes]) -> None:
+        """Note that these keys were written."""
+        for key in keys:
+            self._make_room()
+            self._use(key, self.clock.now_ms)
+
+    def use(self, slot: int, key: bytes) -> None:
+        """As in `Usage`. A key that is not remembered counts as a new one that is read."""
+        self._make_room()
+        self._ranks.setdefault(key, self.clock.now_ms << 8 | NEW)
+        self._use(key, self.clock.now_ms)
+
+    def _make_room(self) -> None:
+        if len(self._ranks) >= HOT_KEYS_MAX:
+            kept = sorted(self._ranks, key=self._worth)[HOT_KEYS_MAX // 2 :]
+            self._ranks = {key: self._ranks[key] for key in kept}

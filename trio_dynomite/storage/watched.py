@@ -35,6 +35,8 @@ class Watched:
     """The peers that want all written keys."""
     is_scanned: bool = False
     """Whether SCAN wants all written keys, for its windows."""
+    counts_uses: bool = False
+    """Whether `HotKeys` wants them."""
     unsaved: set[bytes] | None = None
     """Gets all written keys at the end of each turn, while a snapshot is being made."""
     recount: Recounting | None = None
@@ -43,7 +45,8 @@ class Watched:
     @property
     def wants_all(self) -> bool:
         """Whether somebody needs every written key."""
-        return bool(self.followers or self.is_scanned or self.recount) or self.unsaved is not None
+        is_wanted = self.followers or self.is_scanned or self.counts_uses or self.recount
+        return bool(is_wanted) or self.unsaved is not None
 
     def mark(self, names: Iterable[bytes]) -> None:
         """Add names to `locked`, which counts them."""

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import random
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from operator import itemgetter
 from typing import TYPE_CHECKING, Any
 
@@ -153,11 +153,11 @@ class SimListingDriver(SimDriver):
     slot_of: Callable[[bytes], int]
     bundle_max: int = sys.maxsize
 
-    def syncing(self, *, is_always: bool) -> bytes:
-        """A request without an effect: the server's disk is not simulated."""
+    def configuring(self, parameters: Mapping[str, object]) -> bytes:
+        """A request without an effect: the server's disk and its policies are not simulated."""
         return self.notes()
 
-    def check_syncing(self, reply: Any) -> None:
+    def check_configuring(self, reply: Any) -> None:
         """Accept the reply."""
 
     def read_strings(self, keys: list[bytes]) -> tuple[bytes, int]:

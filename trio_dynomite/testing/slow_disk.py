@@ -91,13 +91,20 @@ class SlowDisk(SimDisk):
             has_core=self.node.has_core,
         )
         store.fetcher.reader, store.name_lists = self, partial(DiskNameLists, self._path)
-        store.on_commit = partial(self._sync, store)
+        store.on_commit = store.sync = partial(self._sync, store)
         return store
 
-    def _sync(self, store: RocksStore) -> None:
+    def _sync(self, store: RocksStore, then: Callable[[str | None], None] | None = None) -> None:
         number, turn, took_s = store.begin_sync(), self.node.run_turn(), self.rng.choice(_READS_S)
-        if number is not None:
-            self.timeline.after(took_s, lambda: turn(lambda: store.synced(number, took_s, None)))
+
+        def end() -> None:
+            if number is not None:
+                store.synced(number, took_s, None)
+            if then is not None:
+                then(store.disk.error)
+
+        if number is not None or then is not None:
+            self.timeline.after(took_s, lambda: turn(end))
 
     def work(self, now_s: float) -> None:
         """As in `SimDisk`. The store may have opened its database again, without the limit."""

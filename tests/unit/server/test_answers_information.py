@@ -144,8 +144,8 @@ def test_config_set_accepts_the_current_value_of_a_fixed_parameter(client: Clien
 @pytest.mark.parametrize(
     ("words", "why"),
     [
-        (("port", "7"), "'port') - can't set immutable config"),
-        (("appendonly", "yes"), "'appendonly') - can't set immutable config"),
+        (("port", "7"), "change the node's client_port in the configuration, and restart the node"),
+        (("daemonize", "yes"), "'daemonize') - can't set immutable config"),
         (("request-timeout", "x"), "'request-timeout') - argument couldn't be parsed into an integer"),
         (("request-timeout", "0"), "'request-timeout') - argument must be between 1 and 3600000 inclusive"),
         (("slowlog-max-len", "1", "SLOWLOG-max-len", "2"), "'SLOWLOG-max-len') - duplicate parameter"),

@@ -15,7 +15,7 @@ from trio_dynomite.config.servers import Redis
 from trio_dynomite.config.settings import Storage
 from trio_dynomite.model import Endpoint, Level
 from trio_dynomite.server.answers.config import parameters, rewrite
-from trio_dynomite.server.answers.config.kept import PARAMETERS, VALKEY_NAMES
+from trio_dynomite.server.answers.config.kept import PARAMETERS, VALKEY_NAMES, parameters_of
 from trio_dynomite.server.answers.config.reload import missing_events, put_in_force
 from trio_dynomite.server.answers.config.safety import PROMISES, SECOND_NAMES, Setup, unkept
 from trio_dynomite.testing.connection import Connection
@@ -78,7 +78,8 @@ def with_sections_of(path: Path, settings: Settings) -> Settings:
 def test_each_parameter_with_an_effect_has_a_setting() -> None:
     kept = {parameter.name for parameter in PARAMETERS.values()}
     assert kept == CHANGED.keys()
-    assert parameters._SETTERS.keys() == {*kept, *VALKEY_NAMES, *PROMISES, *SECOND_NAMES, "requirepass"}
+    others = ("requirepass", "loglevel", "busy-reply-threshold", "lua-time-limit")
+    assert parameters._SETTERS.keys() == {*kept, *VALKEY_NAMES, *PROMISES, *SECOND_NAMES, *others}
 
 
 @pytest.mark.parametrize("how", ["rewrite", "convert"])
@@ -158,3 +159,46 @@ def test_appendfsync_is_saved_by_config_rewrite_and_applied_by_a_reload(
     assert rewrite.edits(server, always) == []
     assert [why for _, why in put_in_force(server, always, before)] == [""]
     assert (calls, get(simulation, "appendfsync")) == ([True, False], "everysec")
+
+
+@pytest.mark.parametrize(
+    ("changes", "fixed"),
+    [
+        ({}, set()),
+        ({"storage": Storage(engine="rocksdb")}, {"maxmemory", "maxmemory-samples"}),
+        ({"storage": Storage(engine="redis")}, {"maxmemory-samples"}),
+        ({"storage": Storage(engine="redis"), "redis": Redis(stamps=False)}, None),
+        ({"storage": Storage(engine="memcached")}, None),
+    ],
+)
+def test_parameter_that_storage_cannot_honour_is_refused_and_not_saved(
+    changes: dict[str, Any], fixed: set[str] | None
+) -> None:
+    simulation = started(layout([1]))
+    server = simulation.nodes[A].front
+    server.settings = settings = evolve(server.settings, **changes)
+    names = {name for name in CHANGED if name.startswith(("maxmemory", "lfu-"))}
+    fixed = names if fixed is None else fixed
+    assert names - {one.name for one in parameters_of(settings).values()} == fixed
+    for name in fixed:
+        parameters.prepare(server, name, get(simulation, name).encode())()
+        with pytest.raises(ValueError, match=r"Redis|RocksDB|memcached"):
+            parameters.prepare(server, name, CHANGED[name].encode())
+
+
+def test_loglevel_sets_the_level_of_the_log() -> None:
+    simulation, levels = started(layout([1])), list[str]()
+    simulation.nodes[A].front.set_log_level = levels.append
+    for word in ("WARNING", "loud", "notice"):
+        say(simulation, A, "CONFIG", "SET", "loglevel", word)
+    assert levels == ["warning", "info"]
+
+
+def test_lua_time_limit_only_raises_the_time_of_scripts() -> None:
+    simulation = started(layout([1]))
+    server = simulation.nodes[A].front
+    say(simulation, A, "CONFIG", "SET", "lua-time-limit", "60000")
+    assert (server.scripts.time_max_s, get(simulation, "busy-reply-threshold")) == (60, "60000")
+    assert [edit.setting for edit in rewrite.edits(server, server.settings)] == ["timeouts.script"]
+    say(simulation, A, "CONFIG", "SET", "lua-time-limit", "10")
+    assert server.scripts.time_max_s == server.settings.timeouts.script

@@ -3,8 +3,10 @@
 from typing import Any
 
 import pytest
+from attrs import evolve
 
 from tests.unit.server.answers_subject import Client, Subject, make_subject
+from trio_dynomite.config import Storage
 from trio_dynomite.coordinator.limits.eviction import OOM
 from trio_dynomite.model import ENGINES
 from trio_dynomite.storage.expiry import expire
@@ -59,6 +61,8 @@ def test_config_set_maxmemory_is_refused_with_rocksdb(
     client: Client, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(MemoryStore, "capabilities", ENGINES["rocksdb"])
+    server = client.session.server
+    server.settings = evolve(server.settings, storage=Storage(engine="rocksdb"))
     assert "has no meaning" in client.error("CONFIG", "SET", "maxmemory", "1gb")
     assert client("CONFIG", "SET", "maxmemory", "0") == b"OK"
     client("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
@@ -68,7 +72,7 @@ def test_config_set_maxmemory_is_refused_with_rocksdb(
 def test_info_reports_what_keys_take_and_how_many_were_evicted(client: Client) -> None:
     key = "key"
     client.raw("SET", key, "v" * 1000)
-    assert told(client, "memory")["used_memory_keys"] == "0"
+    assert 1000 < int(told(client, "memory")["used_memory_keys"]) < 2000
     client("CONFIG", "SET", "maxmemory", "1mb")
     assert 1000 < int(told(client, "memory")["used_memory_keys"]) < 2000
     client("CONFIG", "SET", "maxmemory", "1000", "maxmemory-policy", "allkeys-lru")

@@ -392,7 +392,7 @@ def test_replicaof_lastsave_waitaof_and_memory_commands_return_true_values(
         ("list-max-listpack-size", "-3", None),
         ("activedefrag", "maybe", "argument must be 'yes' or 'no'"),
         ("hz", "fast", "argument couldn't be parsed into an integer"),
-        ("appendonly", "yes", "can't set immutable config"),
+        ("daemonize", "yes", "can't set immutable config"),
         ("slowlog-max-len", "-1", "argument must be between 0 and 9223372036854775807 inclusive"),
     ],
 )

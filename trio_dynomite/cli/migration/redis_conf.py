@@ -23,7 +23,15 @@ from trio_dynomite.config.units import written_ms, written_size
 from trio_dynomite.errors import MigrationError
 from trio_dynomite.protocol.replies import bytes_of
 from trio_dynomite.server.answers.config.inert_parameters import check
-from trio_dynomite.server.answers.config.kept import EVENTS, PARAMETERS, VALKEY_NAMES, is_yes, number, size
+from trio_dynomite.server.answers.config.kept import (
+    EVENTS,
+    ON_REDIS,
+    PARAMETERS,
+    VALKEY_NAMES,
+    is_yes,
+    number,
+    size,
+)
 from trio_dynomite.server.answers.config.safety import PROMISES, QUORUMS, SECOND_NAMES, SYNCS
 
 T = TypeVar("T")
@@ -36,7 +44,7 @@ _SIMPLE: Mapping[str, tuple[str, Callable[[str], object]]] = {
 }
 """By Redis's name: the setting, and the function that converts its value."""
 _FIRST_NAMES = {**SECOND_NAMES, **VALKEY_NAMES, "lua-time-limit": "busy-reply-threshold"}
-_IN_SERVER = {"maxmemory": "redis.memory", "maxmemory-policy": "redis.memory_policy"}
+_IN_SERVER = {PARAMETERS[setting].name: on_redis for setting, on_redis in ON_REDIS.items()}
 """The settings that replace those of `_SIMPLE` if a Redis has the data."""
 _OUTPUT_LIMITS, _EVENTS = "client-output-buffer-limit", PARAMETERS[EVENTS].name
 _DEFAULT_SAVE = "save 3600 1 300 100 60 10000, Redis's default", 60

@@ -412,6 +412,10 @@ class Link:
             else:
                 batch.acked(self.node.datacenter)
 
+    def awaits(self, batch: Batch) -> bool:
+        """Whether the peer was sent this batch, and has not acknowledged it yet."""
+        return any(one is batch for one, *_ in self._unacked)
+
     def give_up_waiting(self) -> None:
         """Report an unknown outcome to all requests that wait for this peer's acknowledgement."""
         for batch, *_ in self._unacked:

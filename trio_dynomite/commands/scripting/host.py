@@ -128,6 +128,8 @@ class ScriptHost:
     """If set, the time that all scripts get."""
     must_stop: MustStop | None = field(init=False, default=None)
     """Set for the next script. If this stops it, its reply is empty."""
+    on_error: Callable[[Any, bytes], None] = lambda ks, reply: None
+    """Called with the keyspace and the reply of a script that ends with an error."""
     is_running: bool = field(init=False, default=False)
     _script_us: int = field(init=False, default=0)
     """The time of the running script, once it has asked."""
@@ -322,8 +324,10 @@ class ScriptHost:
         self.is_running = True
         try:
             reply = machine.run(name, count, args[3:], ks.resp, self.time_max_s, call, native_calls)
-            is_stopped = self.calls.has_ended_out_of_reach(reply) or machine.was_stopped
-            is_stopped |= self.calls.has_stopped
+            runs_again = self.calls.has_ended_out_of_reach(reply) or self.calls.has_stopped
+            is_stopped = runs_again or machine.was_stopped
+            if reply[:1] == b"-" and not runs_again:
+                self.on_error(ks, reply)
             if is_stopped and machine.has_met_limit(reply):
                 self.stopped += 1
             return b"" if self.calls.has_stopped else reply

@@ -27,14 +27,16 @@ from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.protocol.replies import error
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.expiry import expire
-from trio_dynomite.storage.memory import NativeStore
-from trio_dynomite.storage.usage import NO_EVICTION
+from trio_dynomite.storage.memory import MemoryStore, NativeStore
+from trio_dynomite.storage.scale import Scale
+from trio_dynomite.storage.usage import NO_EVICTION, HotKeys
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.links.broadcast import Broadcasts
     from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.coordinator.execute import Executor
     from trio_dynomite.coordinator.limits.garbage import EarlyCollection
+    from trio_dynomite.coordinator.replication.written_keys import WrittenKeys
     from trio_dynomite.coordinator.routing.table import RoutingTable
     from trio_dynomite.storage.keyspace import StoreKeyspace
     from trio_dynomite.storage.store import Store
@@ -90,6 +92,8 @@ class Eviction:
     was_full: bool = False
     """A write has found no room under the present settings. `FullMemory` clears it."""
     remote_reads: RemoteReads = field(init=False)
+    written: WrittenKeys = field(init=False)
+    _scale: Scale = field(factory=Scale)
     _to_free: int = 0
     """Bytes that this node still has to free."""
     _slack_s: float = 0.0
@@ -113,6 +117,15 @@ class Eviction:
         """Bytes that this node's keys take, as far as they are counted."""
         usage = self.store.usage
         return 0 if usage is None else usage.used
+
+    @property
+    def keys_bytes(self) -> int:
+        """Bytes of memory that the keys take, also without a limit: here, or on the storage server."""
+        store = self.store
+        if isinstance(store, MemoryStore):
+            return self._scale.weigh(store) if store.usage is None else self.used
+        cached: Any = store.figures().get("rocksdb_records_bytes", 0)
+        return store.health.server_memory or int(cached)
 
     @property
     def _excess(self) -> int:
@@ -141,10 +154,13 @@ class Eviction:
             setattr(self, name, value)
         store, keyspace = self.store, self.keyspace
         limit = self.limit if store.capabilities.is_in_memory else 0
-        tracks = store.capabilities.is_in_memory and self.policy.endswith(("lru", "lfu"))
+        tracks = self.policy.endswith(("lru", "lfu"))
         self.is_limited = limit > 0 or store.health.refusal is not None
         self._stuck_at, self.was_full = -1, False
         self.garbage.configure(limit, self.policy)
+        if not store.capabilities.is_in_memory:
+            self._track_hot_keys()
+            return
         if not (limit or tracks):
             if store.usage is not None:
                 store.usage.set_policy(NO_EVICTION)
@@ -158,6 +174,22 @@ class Eviction:
         if is_new:
             usage.set_policy(self.policy)
             self._count_again()
+
+    def _track_hot_keys(self) -> None:
+        """Count uses for OBJECT FREQ and IDLETIME. A storage server does LRU itself, at no cost here."""
+        keyspace, able, listeners = self.keyspace, self.store.capabilities, self.written.listeners
+        tracks = able.has_stamps and self.policy.endswith("lfu" if able.is_remote else ("lru", "lfu"))
+        hot = keyspace.accesses
+        if isinstance(hot, HotKeys) and not tracks:
+            listeners.discard(hot.wrote)
+        elif tracks:
+            hot = hot if isinstance(hot, HotKeys) else HotKeys(keyspace.clock, keyspace.rng)
+            hot.log_factor, hot.decay_minutes = self.log_factor, self.decay_minutes
+            hot.set_policy(self.policy)
+            listeners.add(hot.wrote)
+            self.written.listen()
+        self.store.watched.counts_uses = tracks
+        keyspace.track(hot if tracks else None)
 
     def _count_again(self) -> None:
         is_counting, self._counted = self._counted is not None, 0

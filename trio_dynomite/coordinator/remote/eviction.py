@@ -99,6 +99,8 @@ class ServerEviction:
         """Follow the server's limit and policy, and end the session if it has evicted keys itself."""
         room, collection = self.room, self.coordinator.eviction.garbage
         self.store.has_peers = bool(self.coordinator.roster.peers)
+        if room.is_external and room.policy != self.coordinator.eviction.policy:
+            self.coordinator.eviction.configure(policy=room.policy)
         if room.evicts and (collection.limit, collection.policy) != (room.target, room.policy):
             collection.configure(room.target, room.policy)
         elif not room.evicts and collection.limit:

@@ -2,7 +2,7 @@
 
 Every primary of the datacenter reports the number for its keys when enough replicas have them, or at the
 timeout. The lowest number is the reply. A long wait asks in rounds, so that no node goes on waiting for a
-client that has left.
+client that has left. WAITAOF has the same rounds, and counts disks (`synced.py`).
 """
 
 from __future__ import annotations
@@ -16,13 +16,14 @@ from attrs import define, field
 from trio_dynomite.cluster.links.broadcast import gather
 from trio_dynomite.cluster.replication.batch import Batch
 from trio_dynomite.protocol.calls import WaitForReplicas
-from trio_dynomite.protocol.replies import integer
+from trio_dynomite.protocol.replies import array, integer
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.links.acceptor import Acceptor
     from trio_dynomite.cluster.links.broadcast import Broadcasts
     from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.coordinator.forwarding.parking import Parking
+    from trio_dynomite.coordinator.replication.synced import Disks
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
     from trio_dynomite.coordinator.routing.table import RoutingTable
     from trio_dynomite.model import Node
@@ -32,6 +33,7 @@ _ANY = 1 << 31
 """Reported by a node that is primary for no replicated key."""
 _FIRST_ROUND_S = 0.25
 """Each further round is twice as long, so that replicas with any lag can catch up within one."""
+_SYNC_MAX_S = 60.0
 
 
 @define(eq=False)
@@ -70,7 +72,7 @@ class Unconfirmed:
 
 @define(eq=False)
 class Waiting:
-    """The WAIT of a client of this node."""
+    """The WAIT or WAITAOF of a client of this node."""
 
     need: int
     until_s: float
@@ -82,6 +84,9 @@ class Waiting:
     """The other datacenters in which the client has written."""
     number: int = 0
     """The best result of its rounds."""
+    need_local: int | None = None
+    """The first argument of WAITAOF; None for WAIT."""
+    local: int = 0
 
 
 @define(eq=False)
@@ -93,6 +98,7 @@ class Acknowledgements:
     table: RoutingTable
     broadcasts: Broadcasts
     parking: Parking
+    disks: Disks = field(init=False)
     waiting: dict[object, Waiting] = field(factory=dict)
     """By client. One that is removed gets no answer."""
     on_primary_failed: Callable[[], None] = lambda: None
@@ -114,7 +120,11 @@ class Acknowledgements:
             # The failed primary cannot report its last writes. They have only what their level has required.
             sure = min([one.others_needed for one in self.table.replica_sets]) if waiting.has_majority else 0
             waiting.number = min(waiting.number, sure)
-        waiting.answer(failure or integer(waiting.number))
+            waiting.local *= waiting.has_majority
+        reply = integer(waiting.number)
+        if waiting.need_local is not None:
+            reply = array([integer(waiting.local), reply])
+        waiting.answer(failure or reply)
         return True
 
     def peer_gone(self, peer: Peer) -> None:
@@ -131,7 +141,22 @@ class Acknowledgements:
                 else:
                     self._begin_round(client, waiting, 2 * round_s)
 
-        self._count(waiting, min(round_s, waiting.until_s - self.turn.mono_s), counted)
+        def synced(local: int, number: int) -> None:
+            if self.waiting.get(client) is waiting:
+                waiting.local, waiting.number = max(waiting.local, local), max(waiting.number, number)
+                is_enough = waiting.local >= (waiting.need_local or 0) and waiting.number >= waiting.need
+                if is_enough or self.turn.mono_s >= waiting.until_s:
+                    self.end(client)
+                else:  # without a primary or after a failed sync, a round ends at once
+                    self.parking.call(
+                        partial(self._begin_round, client, waiting, min(2 * round_s, _SYNC_MAX_S))
+                    )
+
+        timeout_s = min(round_s, waiting.until_s - self.turn.mono_s)
+        if waiting.need_local is None:
+            self._count(waiting, timeout_s, counted)
+        else:
+            self.disks.count(waiting.homes, waiting.need, timeout_s, synced)
 
     def _count(self, waiting: Waiting, timeout_s: float, answer: Callable[[int], None]) -> None:
         def ask(datacenter: str, counted: Callable[[int], None]) -> None:

@@ -8,10 +8,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
-from trio_dynomite.commands.numeric import integer_argument
 from trio_dynomite.errors import CommandError
-from trio_dynomite.protocol.replies import OK, ZERO, array
-from trio_dynomite.server.answers.answer import Answer, refused, timeout_ms
+from trio_dynomite.protocol.replies import OK
+from trio_dynomite.server.answers.answer import Answer, refused
 from trio_dynomite.server.modes import MONITORING
 
 if TYPE_CHECKING:
@@ -35,17 +34,10 @@ def replicaof(session: Session, args: list[bytes]) -> bytes:
     raise CommandError("ERR REPLICAOF not allowed in cluster mode.")
 
 
-def waitaof(session: Session, args: list[bytes]) -> bytes:
-    """WAITAOF numlocal numreplicas timeout: reply immediately, because there is no append-only file."""
-    local, _ = integer_argument(args[1]), integer_argument(args[2])
-    timeout_ms(args[3])
-    if local:
-        raise CommandError("ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.")
-    return array([ZERO, ZERO])
-
-
 ANSWERS: Mapping[str, Answer] = {
-    "bgrewriteaof": refused("BGREWRITEAOF is not supported: a node has no append-only file; use BGSAVE"),
+    "bgrewriteaof": refused(
+        "BGREWRITEAOF is not supported: storage compacts its files by itself; use BGSAVE for a backup"
+    ),
     "failover": refused("FAILOVER not allowed in cluster mode."),
     "migrate": refused("MIGRATE is not supported: keys belong where the ring places them"),
     "monitor": monitor,
@@ -55,5 +47,4 @@ ANSWERS: Mapping[str, Answer] = {
     ),
     "slaveof": replicaof,
     "swapdb": refused("SWAPDB is not allowed in cluster mode"),
-    "waitaof": waitaof,
 }

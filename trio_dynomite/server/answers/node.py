@@ -1,4 +1,4 @@
-"""Commands on the node: TIME, ROLE, WAIT, COMMAND and LOLWUT."""
+"""Commands on the node: TIME, ROLE, WAIT, WAITAOF, COMMAND and LOLWUT."""
 
 from __future__ import annotations
 
@@ -10,9 +10,11 @@ from trio_dynomite.commands.introspection import command
 from trio_dynomite.commands.numeric import integer_argument
 from trio_dynomite.commands.table import SUBCOMMANDS
 from trio_dynomite.coordinator.replication.wait import Waiting
+from trio_dynomite.errors import CommandError
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.replies import EMPTY_ARRAY, ZERO, array, bulk
 from trio_dynomite.server.answers.answer import Answer, time_reply, timeout_ms
+from trio_dynomite.server.answers.config.safety import sync_setting
 from trio_dynomite.server.answers.lolwut import lolwut
 from trio_dynomite.server.deferred import reply_of
 
@@ -32,9 +34,28 @@ def role(session: Session, args: list[bytes]) -> bytes:
 
 def wait(session: Session, args: list[bytes]) -> bytes | None:
     """WAIT replicas timeout: how many other replicas of this datacenter have all that was written."""
-    need, timeout_s = integer_argument(args[1]), timeout_ms(args[2]) / 1000 or inf
-    if session.is_executing:
-        timeout_s = 0.0
+    return _wait(session, integer_argument(args[1]), timeout_ms(args[2]))
+
+
+def waitaof(session: Session, args: list[bytes]) -> bytes | None:
+    """WAITAOF local replicas timeout: whether the primaries' disks have all that was written, and how many
+    others do."""
+    local, need, milliseconds = integer_argument(args[1]), integer_argument(args[2]), timeout_ms(args[3])
+    if local not in (0, 1):
+        raise CommandError("ERR value is out of range, value must between 0 and 1")
+    if need < 0:
+        raise CommandError("ERR value is out of range, must be positive")
+    if session.server.coordinator.store.sync is None:
+        settings = session.server.settings
+        if local:
+            raise CommandError("ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.")
+        if not any(sync_setting(settings.of_node(node.name)) for node in settings.nodes):
+            return array([ZERO, ZERO])
+    return _wait(session, need, milliseconds, local)
+
+
+def _wait(session: Session, need: int, milliseconds: int, need_local: int | None = None) -> bytes | None:
+    timeout_s = 0.0 if session.is_executing else milliseconds / 1000 or inf
     coordinator = session.server.coordinator
 
     def ask(done: Callable[[bytes], None]) -> None:
@@ -50,6 +71,7 @@ def wait(session: Session, args: list[bytes]) -> bytes | None:
         waiting = Waiting(
             need, coordinator.turn.after(timeout_s), unconfirmed, has_majority, answer, session.homes_written
         )
+        waiting.need_local = need_local
         coordinator.acknowledgements.wait(session, waiting)
 
     reply = reply_of(session, ask, stalls=True)
@@ -67,6 +89,7 @@ ANSWERS: Mapping[str, Answer] = {
     "time": time,
     "role": role,
     "wait": wait,
+    "waitaof": waitaof,
     "lolwut": lolwut,
     "command": answer_command,
     **{f"command|{name.decode()}": answer_command for name in SUBCOMMANDS["command"]},

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING
 
 from trio_dynomite.commands.numeric import integer_argument
 from trio_dynomite.commands.refusals import SYNTAX, quoted
 from trio_dynomite.errors import CommandError
-from trio_dynomite.protocol.replies import MINUS_ONE, OK, bulk, bulk_array, integer, mapping, set_of
+from trio_dynomite.protocol.replies import MINUS_ONE, OK, bulk, bulk_array, error, integer, mapping, set_of
 from trio_dynomite.server.answers.answer import Answer, yes_or_no
 from trio_dynomite.server.deferred import reply_of
 from trio_dynomite.server.tracking import Tracking
@@ -22,11 +24,34 @@ _OTHER_MODE = "before disabling tracking for this client, and then re-enabling i
 
 def client_tracking(session: Session, args: list[bytes]) -> bytes | None:
     """CLIENT TRACKING ON|OFF [REDIRECT id] [PREFIX prefix…] [BCAST] [OPTIN] [OPTOUT] [NOLOOP]."""
-    wanted, prefixes, is_broadcast = _options(session, args[3:])
-    table = session.server.tracking
+    server = session.server
+    targets: list[int] = []
+    with suppress(CommandError):  # as in Valkey, a missing target is reported before later mistakes
+        _options(args[3:], targets.append)
+    if not targets or targets[0] in server.sessions:
+        return reply_of(session, partial(_track, session, args, None), stalls=True)
+
+    def found(done: Callable[[bytes], None], node: str | None) -> None:
+        try:
+            if node is None or session.id not in server.sessions:
+                raise CommandError("ERR The client ID you want redirect to does not exist")
+            _track(session, args, node, done)
+        except CommandError as refusal:
+            server.statistics.tallies.failed("client|tracking", str(refusal))
+            done(error(str(refusal)))
+
+    find = partial(server.tracking.redirects.find, targets[0])
+    return reply_of(session, lambda done: find(partial(found, done)), stalls=True)
+
+
+def _track(session: Session, args: list[bytes], node: str | None, done: Callable[[bytes], None]) -> None:
+    """`node` has the target of REDIRECT, unless that is this one. Raises CommandError."""
+    wanted, prefixes, is_broadcast = _options(args[3:])
+    table, wanted.redirect_node = session.server.tracking, node
     if not yes_or_no(args[2], b"on", b"off"):
         table.disable(session)
-        return OK
+        done(OK)
+        return
     if prefixes and not is_broadcast:
         raise CommandError("ERR PREFIX option requires BCAST mode to be enabled")
     _check_modes(session.tracking, wanted, is_broadcast=is_broadcast)
@@ -34,10 +59,12 @@ def client_tracking(session: Session, args: list[bytes]) -> bytes | None:
         _check_overlaps(session.tracking, prefixes)
         wanted.prefixes = tuple(sorted(set(prefixes))) or (b"",)
     table.enable(session, wanted)
-    return reply_of(session, lambda done: table.following.when_following(lambda: done(OK)), stalls=True)
+    table.following.when_following(lambda: done(OK))
 
 
-def _options(session: Session, words: list[bytes]) -> tuple[Tracking, list[bytes], bool]:
+def _options(
+    words: list[bytes], on_target: Callable[[int], None] = lambda client: None
+) -> tuple[Tracking, list[bytes], bool]:
     """Parse (the wanted state, the prefixes, BCAST)."""
     wanted, prefixes, is_broadcast = Tracking(), [], False
     rest: Iterator[bytes] = iter(words)
@@ -46,7 +73,8 @@ def _options(session: Session, words: list[bytes]) -> tuple[Tracking, list[bytes
             case b"REDIRECT":
                 if wanted.redirect:
                     raise CommandError("ERR A client can only redirect to a single other client")
-                wanted.redirect = _target(session, next(rest, None))
+                wanted.redirect = integer_argument(_value(next(rest, None)))
+                on_target(wanted.redirect)
             case b"PREFIX":
                 prefixes.append(_value(next(rest, None)))
             case b"BCAST":
@@ -66,13 +94,6 @@ def _value(word: bytes | None) -> bytes:
     if word is None:
         raise CommandError(SYNTAX)
     return word
-
-
-def _target(session: Session, word: bytes | None) -> int:
-    number = integer_argument(_value(word))
-    if number not in session.server.sessions:
-        raise CommandError("ERR The client ID you want redirect to does not exist")
-    return number
 
 
 def _check_modes(now: Tracking | None, wanted: Tracking, *, is_broadcast: bool) -> None:

@@ -60,7 +60,7 @@ def _general(service: Memcached) -> dict[str, object]:
     service.server.catch_up()
     server, counts, keyspace = service.server, service.counts, service.server.coordinator.keyspace
     hits, misses = keyspace.item_hits - service.hits_before, keyspace.item_misses - service.misses_before
-    now_ms, usage = server.coordinator.turn.now_ms, keyspace.store.usage
+    now_ms = server.coordinator.turn.now_ms
 
     def count(*verbs: bytes) -> int:
         return sum([counts.get(verb, 0) for verb in verbs])
@@ -82,7 +82,7 @@ def _general(service: Memcached) -> dict[str, object]:
         "cmd_meta": count(*_META),
         "get_hits": hits,
         "get_misses": misses,
-        "bytes": 0 if usage is None else usage.used,
+        "bytes": server.coordinator.eviction.keys_bytes,
         "limit_maxbytes": server.settings.limits.max_memory,
         "curr_items": keyspace.store.key_count(0, SLOTS - 1),
         "threads": 1,

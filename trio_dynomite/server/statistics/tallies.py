@@ -14,7 +14,7 @@ from typing import Protocol
 
 from attrs import define, field
 
-from trio_dynomite.protocol.replies import error, is_failure
+from trio_dynomite.protocol.replies import error, is_failure, is_refusal
 
 _ERRORS_MAX = 128
 """Different first words of errors that are counted; scripts may make up as many as they like."""
@@ -145,23 +145,29 @@ class Tallies:
     def failed(self, name: str, text: str) -> None:
         """Count a command that failed with the error `text`."""
         self.of(name).failed += 1
-        if not is_failure(error(text)):  # these count when they are `answered`
-            self.gave_error(text)
+        self.gave_error(text)
 
     def gave_error(self, text: str) -> None:
-        """Count the error `text`."""
+        """Count the error `text`, unless it counts when it is `answered`."""
+        if not is_refusal(error(text)):
+            self._count_error(text.partition(" ")[0])
+
+    def _count_error(self, word: str) -> None:
         self.error_replies += 1
-        word = text.partition(" ")[0]
         if word in self.errors or len(self.errors) < _ERRORS_MAX:
             self.errors[word] = self.errors.get(word, 0) + 1
 
     def answered(self, reply: bytes) -> None:
-        """Count the final reply to a client's request, if it is one of FAILURES.
+        """Count the final reply to a client's request, if it `is_refusal`.
 
-        Whatever refuses a request, or a part of one, counts nothing itself."""
-        if is_failure(reply):
-            self.failures += 1
-            self.gave_error(reply[1:].split(maxsplit=1)[0].decode("utf-8", "replace"))
+        Whatever refuses a request, or a part of one, counts nothing itself: it may be tried again."""
+        if not is_refusal(reply):
+            return
+        word = reply[1:].split(maxsplit=1)[0].decode("utf-8", "replace")
+        self.failures += is_failure(reply)
+        self._count_error(word)
+        if word == "EXECABORT":  # Redis would have refused a command of the transaction, too
+            self._count_error("OOM")
 
     def reworded(self, old: str, new: str) -> None:
         """Count an error under the word with which it has left. The native core may count it only later."""

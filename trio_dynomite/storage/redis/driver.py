@@ -7,7 +7,7 @@ builds on. So if the server has lost something, or another program has written, 
 written anew.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Any, Literal
 
 import hiredis
@@ -62,13 +62,13 @@ class RedisDriver:
         limit = (b"%d" % most,) if most else ()
         return bulk_array((b"FCALL_RO", _READ, b"4", *keys_of(key, self.slot_of(key)), *limit))
 
-    def syncing(self, *, is_always: bool) -> bytes:
-        """Return the request that sets `appendfsync`."""
-        return bulk_array((b"CONFIG", b"SET", b"appendfsync", b"always" if is_always else b"everysec"))
+    def configuring(self, parameters: Mapping[str, object]) -> bytes:
+        """Return the request that sets parameters, all at once."""
+        return packed("CONFIG", "SET", *[str(word) for pair in parameters.items() for word in pair])
 
-    def check_syncing(self, reply: Reply) -> None:
+    def check_configuring(self, reply: Reply) -> None:
         """Raise ProtocolError if the reply is an error."""
-        value_in(reply, "set appendfsync")
+        value_in(reply, "set parameters")
 
     def size_in(self, reply: Reply) -> int:
         """Return the number in the reply, if it is one."""

@@ -57,6 +57,8 @@ class Room:
     """Bytes that should stay free there."""
     managed: tuple[int, str] | None = None
     """The limit and policy of a managed server that is not told this limit, so that it never evicts."""
+    is_external: bool = False
+    """Whether somebody else configures the server."""
     on_measured: Callable[[], None] = lambda: None
     on_lost: Callable[[], None] = lambda: None
     write_counter: WriteCounter = field(init=False)
@@ -142,6 +144,11 @@ class Room:
     def is_spent(self) -> bool:
         """Whether no more writes with data are forced."""
         return self._forced >= self.limit // _KEPT
+
+    def manage(self, limit: int, policy: str) -> None:
+        """Note the limit and policy that a managed server is given now."""
+        self.limit, self.policy, self.is_stuck = limit, policy, False
+        self.managed = (limit, policy) if self.evicts else None
 
     def forcing_request(self) -> bytes:
         """Return the request that shows whether writes can be forced."""

@@ -14,7 +14,7 @@ from trio_dynomite.storage.remote.driver import Bundle, Change, FullError, Reply
 from trio_dynomite.storage.remote.unwritten import Unwritten
 from trio_dynomite.storage.servers.pipe import LOST
 
-UNCOMMITTED, FLUSH_STAMP, _TRIAL = b"U", b"F", b"T"
+UNCOMMITTED, FLUSH_STAMP, TRIAL = b"U", b"F", b"T"
 """Names of notes. That of a flush timestamp goes on with its slots."""
 UNANSWERED_MAX = 16 << 20
 """With more bytes of unanswered writes, writers wait: the node keeps several copies of them."""
@@ -290,7 +290,7 @@ class BatchedStore(BatchedReader):
 
     def _try(self, then: Callable[[None], None], *commits: Commit) -> None:
         """Write a note without a meaning."""
-        request, _ = self._forced(self.driver.note(_TRIAL, b""), 1)
+        request, _ = self._forced(self.driver.note(TRIAL, b""), 1)
         self.ask(request, self.driver.done, then, partial(self._not_taken, [], [*commits]))
 
     def _forced(self, request: bytes, count: int) -> tuple[bytes, int]:

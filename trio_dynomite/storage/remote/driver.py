@@ -1,6 +1,6 @@
 """Drivers: the requests that read and write records on one kind of server, and the meaning of its replies."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Protocol
 
 from attrs import frozen
@@ -192,6 +192,9 @@ class Room(Protocol):
     def is_spent(self) -> bool:
         """Whether no more writes with data are forced on a full server."""
 
+    def manage(self, limit: int, policy: str) -> None:
+        """Note the limit and policy that a managed server is given now."""
+
     def forcing_request(self) -> bytes:
         """Return the request that shows whether writes can be forced on a full server."""
 
@@ -287,10 +290,10 @@ class CalendarDriver(Driver, Protocol):
 class ListingDriver(CalendarDriver, Protocol):
     """For a kind of server that can list its keys."""
 
-    def syncing(self, *, is_always: bool) -> bytes:
-        """Return the request to sync the server's file before each reply, or each second."""
+    def configuring(self, parameters: Mapping[str, object]) -> bytes:
+        """Return the request that sets parameters of a managed server, by Redis's names."""
 
-    def check_syncing(self, reply: Reply) -> None:
+    def check_configuring(self, reply: Reply) -> None:
         """Raise ProtocolError unless the server has agreed."""
 
     def read_strings(self, keys: list[bytes]) -> tuple[bytes, int]:

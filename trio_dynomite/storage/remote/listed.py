@@ -7,7 +7,7 @@ flush, a slot is listed, older keys are deleted on the server, and the rest is c
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from itertools import islice
 from typing import ClassVar
@@ -19,8 +19,9 @@ from trio_dynomite.data.record import ABSENT, EXPIRES, VALUE, Record, tombstone
 from trio_dynomite.data.stamp import milliseconds, pack, unpack
 from trio_dynomite.model import ENGINES, Capabilities
 from trio_dynomite.storage.contract import SLOTS, SLOTS_OPEN, hash_of
+from trio_dynomite.storage.gate import AfterCommit
 from trio_dynomite.storage.metadata import Item
-from trio_dynomite.storage.remote.batched import FLUSH_STAMP, UNCOMMITTED, BatchedStore
+from trio_dynomite.storage.remote.batched import FLUSH_STAMP, TRIAL, UNCOMMITTED, BatchedStore
 from trio_dynomite.storage.remote.cache import Entry
 from trio_dynomite.storage.remote.calendar import ServerCalendar
 from trio_dynomite.storage.remote.driver import WRITE_COUNTER, Head, Reply, Was
@@ -30,6 +31,7 @@ from trio_dynomite.storage.store import Store
 _METADATA = {Item.IDENTITY: b"I", Item.MEMBERS: b"N", Item.LIBRARIES: b"L", Item.UNCOMMITTED: UNCOMMITTED}
 _HORIZON = b"C"
 _SERVER_RUN = b"S"
+_APPENDFSYNC = "appendfsync"
 PARTITIONER = b"P"
 SKEW_MS = 5000
 """A value that is gone so shortly before its time has expired, by the server's clock."""
@@ -59,7 +61,10 @@ class ListedStore(BatchedStore):
     server_run: bytes = b""
     """The run of an external server. Another run may have begun from files that lack the last writes."""
     _is_connected: bool = field(default=False, init=False)
-    _syncs_each_write: bool = field(default=False, init=False)
+    _parameters: dict[str, object] = field(factory=dict, init=False)
+    """What a managed server is told at the start of each session."""
+    _syncs: int = field(default=0, init=False)
+    """How many calls of `sync` need `appendfsync always` now."""
     partitioner: bytes = b""
     """The fingerprint of the partitioner by whose slots the server has the heads."""
     _waiting: dict[int, list[Look]] = field(factory=dict)
@@ -101,17 +106,47 @@ class ListedStore(BatchedStore):
     def begin(self, then: Callable[[], None]) -> None:
         """Read what the server has, and call `then`."""
         self._is_connected = True
-        if self._syncs_each_write:
-            self.sync_each_write(is_on=True)
+        self._configure({})
         if self.room is not None:
             self.ask(self.room.forcing_request(), self.room.note_forcing, lambda _: None)
         self.ask(self.driver.notes(), self.driver.noted, partial(self._begin, then))
 
     def sync_each_write(self, *, is_on: bool) -> None:
         """As in `Store`. The server gets the request before all later writes."""
-        self._syncs_each_write = is_on
-        if self._is_connected:
-            self.ask(self.driver.syncing(is_always=is_on), self.driver.check_syncing, lambda _: None)
+        self._configure({_APPENDFSYNC: "always" if is_on else "everysec"})
+
+    def limit_server(self, limit: int, policy: str, parameters: Mapping[str, object]) -> None:
+        """As in `Store`."""
+        if self.room is not None:
+            self.room.manage(limit, policy)
+        self._configure(parameters)
+
+    def _configure(self, changed: Mapping[str, object]) -> None:
+        self._parameters |= changed
+        if self._is_connected and self._parameters:
+            now = self._parameters | ({_APPENDFSYNC: "always"} if self._syncs else {})
+            self.ask(self.driver.configuring(now), self.driver.check_configuring, lambda _: None)
+
+    def has_file(self, *, appendfsync: str) -> None:
+        """Note that the server is managed, and has an append-only file."""
+        self._parameters[_APPENDFSYNC], self.sync = appendfsync, self._sync
+
+    def _sync(self, then: Callable[[str | None], None]) -> None:
+        """Redis has no command for that. With `appendfsync always`, it syncs before it confirms a write."""
+
+        def write() -> None:
+            self._syncs += 1
+            self._configure({})
+            request, _ = self._forced(self.driver.note(TRIAL, b""), 1)
+            self.ask(request, self.driver.done, end, end)
+
+        def end(failure: str | None) -> None:
+            self._syncs -= 1
+            if not self._syncs:
+                self._configure({})
+            then(failure)
+
+        AfterCommit(self.gate.made, write).release(self.gate)
 
     def _begin(self, then: Callable[[], None], notes: dict[bytes, bytes]) -> None:
         self.metadata.load({item: notes.get(name, b"") for item, name in _METADATA.items()})

@@ -10,7 +10,8 @@ survive a loss of power, RocksDB's log must also be synced:
 
 After `CONFIG SET appendfsync always`, each turn that writes waits for a sync instead.
 
-At any durability, a node also syncs the slots that it has copied, before their previous owners delete them.
+At any durability, a node also syncs for WAITAOF, and before the previous owners delete slots that it has
+copied.
 
 A failed sync counts as a failed disk (`coordinator/limits/full_disk.py`). The node then acknowledges nothing
 until it has reopened the database, which writes its log into tables.
@@ -44,7 +45,7 @@ class Syncing:
     _callbacks: list[OnSaved] = field(factory=list)
 
     def __attrs_post_init__(self) -> None:
-        self.store.sync_now = self._sync_in_turn
+        self.store.sync_now, self.store.sync = self._sync_in_turn, self.want
 
     async def run(self) -> None:
         """Sync when it is due, until cancelled."""

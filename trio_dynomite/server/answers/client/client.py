@@ -8,9 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
-from trio_dynomite.commands.numeric import integer_argument
 from trio_dynomite.commands.refusals import SYNTAX, quoted
-from trio_dynomite.coordinator.blocking.blocking import UNBLOCKED
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import (
     NULL,
@@ -31,7 +29,7 @@ from trio_dynomite.server.answers.answer import (
 )
 from trio_dynomite.server.answers.client.help import CLIENT_HELP
 from trio_dynomite.server.answers.client.line import client_line
-from trio_dynomite.server.answers.client.listing import client_kill, client_list
+from trio_dynomite.server.answers.client.listing import client_kill, client_list, client_unblock
 from trio_dynomite.server.answers.connection import checked_name
 from trio_dynomite.server.modes import QUIET
 
@@ -110,27 +108,6 @@ def client_capa(session: Session, args: list[bytes]) -> bytes:
     if any(word.lower() == b"redirect" for word in args[2:]):
         session.capabilities = b"r"
     return OK
-
-
-def client_unblock(session: Session, args: list[bytes]) -> bytes:
-    """CLIENT UNBLOCK id [TIMEOUT|ERROR]: 1 when that client was blocked by its command."""
-    as_error = len(args) > 3 and _is_error(args[3])
-    target = session.server.sessions.get(integer_argument(args[2]))
-    coordinator = session.server.coordinator
-    is_unblocked = target is not None and (
-        coordinator.blocking.unblock(target, as_error=as_error)
-        or coordinator.acknowledgements.end(target, UNBLOCKED if as_error else None)
-    )
-    if target is not None and is_unblocked and as_error:
-        session.server.statistics.tallies.failed(target.last_command, "UNBLOCKED")
-    return integer(is_unblocked)
-
-
-def _is_error(word: bytes) -> bool:
-    """Whether the word is ERROR, not TIMEOUT. Raises CommandError if it is neither."""
-    if word.lower() not in (b"timeout", b"error"):
-        raise CommandError("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR")
-    return word.lower() == b"error"
 
 
 def client_pause(session: Session, args: list[bytes]) -> bytes:

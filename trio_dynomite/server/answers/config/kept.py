@@ -12,7 +12,7 @@ from typing import Any
 
 from attrs import frozen
 
-from trio_dynomite.config import Settings, units
+from trio_dynomite.config import Settings, kinds, units
 from trio_dynomite.config.edits import Value
 from trio_dynomite.config.observing import OFF
 from trio_dynomite.server.notifications import format_classes, parse_classes
@@ -136,9 +136,45 @@ VALKEY_NAMES: Mapping[str, str] = {
     "commandlog-slow-execution-max-len": "slowlog-max-len",
 }
 """Valkey's second names of parameters."""
+ON_REDIS: Mapping[str, str] = {
+    "limits.max_memory": "redis.memory",
+    "limits.max_memory_policy": "redis.memory_policy",
+}
+"""The settings that replace others if a Redis has the data."""
+_OF_EVICTION = ("maxmemory", "maxmemory-policy", "maxmemory-samples", "lfu-decay-time", "lfu-log-factor")
+
+
+def why_fixed(settings: Settings, name: str) -> str:
+    """Return why a parameter can have no effect with a node's storage; "" if it has one."""
+    engine = settings.storage.engine
+    if name not in _OF_EVICTION or engine == kinds.MEMORY:
+        return ""
+    if engine == kinds.MEMCACHED:
+        return "memcached evicts by itself, by LRU; memcached.memory limits a managed one"
+    if engine == kinds.ROCKSDB:
+        why = (
+            f"RocksDB keeps the data on disk and evicts nothing, so {name} has no meaning; see storage.cache"
+        )
+        return why if name in ("maxmemory", "maxmemory-samples") else ""
+    if settings.redis.address is not None:
+        return f"the node does not configure an external Redis; set {name} on that server"
+    if settings.is_passthrough:
+        return "the Redis of a pass-through cache gets redis.memory and redis.memory_policy at its start"
+    return "for a Redis, the node samples as many keys as it needs" if name == "maxmemory-samples" else ""
+
+
+def parameters_of(settings: Settings) -> dict[str, Parameter]:
+    """Return the parameters that have an effect with a node's storage, by their settings."""
+    renamed = ON_REDIS if settings.storage.engine == kinds.REDIS else {}
+    return {
+        renamed.get(setting, setting): parameter
+        for setting, parameter in PARAMETERS.items()
+        if not why_fixed(settings, parameter.name)
+    }
 
 
 def worded(settings: Settings, setting: str) -> str:
     """Return the value that `settings` give to the parameter of a setting."""
     section, _, key = setting.partition(".")
-    return str(PARAMETERS[setting].worded(getattr(getattr(settings, section), key)))
+    first = next((first for first, second in ON_REDIS.items() if second == setting), setting)
+    return str(PARAMETERS[first].worded(getattr(getattr(settings, section), key)))

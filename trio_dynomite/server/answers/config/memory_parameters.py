@@ -1,47 +1,49 @@
-"""The parameters of eviction (`coordinator/limits/eviction.py`): maxmemory, its policy and its sampling.
+"""The parameters of eviction: maxmemory, its policy and its sampling. Source: `config.c` of Valkey.
 
-They are this node's, like all that CONFIG SET changes. Source: `config.c` of Valkey.
+They are this node's, like all that CONFIG SET changes. In memory, `coordinator/limits/eviction.py` has them.
+A managed Redis is given them, too. Where one can have no effect (`kept.why_fixed`), only its present value is
+accepted.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
-from trio_dynomite.config.kinds import POLICIES
+from attrs import evolve
+
+from trio_dynomite.config import kinds
 from trio_dynomite.config.units import parse_size
 from trio_dynomite.server.answers.answer import number_within
+from trio_dynomite.server.answers.config.kept import why_fixed
 
 if TYPE_CHECKING:
     from trio_dynomite.server.server import Server
 
 Act = Callable[[], None]
-Read = Callable[["Server", bytes], int | str]
 
 _INT_MAX = 2**31 - 1
 
 
-def _limit(server: Server, value: bytes) -> int:
+def _limit(value: bytes) -> int:
     size = parse_size(value.decode("latin-1"))
     if size is None:
         raise ValueError("argument must be a memory value")
-    if size and not server.coordinator.store.capabilities.is_in_memory:
-        raise ValueError("this storage engine keeps data elsewhere, where maxmemory has no meaning")
     return size
 
 
-def _policy(server: Server, value: bytes) -> str:
+def _policy(value: bytes) -> str:
     word = value.decode("latin-1").lower()
-    if word not in POLICIES:
-        raise ValueError(f"argument(s) must be one of the following: {', '.join(POLICIES)}")
+    if word not in kinds.POLICIES:
+        raise ValueError(f"argument(s) must be one of the following: {', '.join(kinds.POLICIES)}")
     return word
 
 
-def _number(least: int, most: int) -> Callable[[Server, bytes], int]:
-    return lambda server, value: number_within(value, least, most)
+def _number(least: int, most: int) -> Callable[[bytes], int]:
+    return lambda value: number_within(value, least, most)
 
 
-_ATTRIBUTES: Mapping[str, tuple[str, Read]] = {
+_ATTRIBUTES: Mapping[str, tuple[str, Callable[[bytes], int | str]]] = {
     "lfu-decay-time": ("decay_minutes", _number(0, _INT_MAX)),
     "lfu-log-factor": ("log_factor", _number(0, _INT_MAX)),
     "maxmemory": ("limit", _limit),
@@ -52,20 +54,48 @@ _ATTRIBUTES: Mapping[str, tuple[str, Read]] = {
 Redis's text."""
 
 
+def _present_limit(server: Server) -> int:
+    """Return `maxmemory`: that of the node, or of its Redis."""
+    settings = server.settings
+    if settings.storage.engine != kinds.REDIS:
+        return server.coordinator.eviction.limit
+    return server.coordinator.store.health.server_limit if settings.redis.address else settings.redis.memory
+
+
 def memory_parameters(server: Server) -> dict[str, str]:
     """Return the current values."""
-    return {
-        name: str(getattr(server.coordinator.eviction, where)) for name, (where, _) in _ATTRIBUTES.items()
-    }
+    own = {name: getattr(server.coordinator.eviction, where) for name, (where, _) in _ATTRIBUTES.items()}
+    return {name: str(value) for name, value in (own | {"maxmemory": _present_limit(server)}).items()}
 
 
-def _setter(where: str, read: Read) -> Callable[[Server, bytes], Act]:
+def _setter(name: str) -> Callable[[Server, bytes], Act]:
+    where, read = _ATTRIBUTES[name]
+
     def prepare(server: Server, value: bytes) -> Act:
-        new = read(server, value)
+        new = read(value)
+        if why := why_fixed(server.settings, name):
+            if str(new) != memory_parameters(server)[name]:
+                raise ValueError(why)
+            return lambda: None
+        if server.settings.storage.engine == kinds.REDIS:
+            return lambda: _set_on_server(server, where, new)
         return lambda: server.coordinator.eviction.configure(**{where: new})
 
     return prepare
 
 
-MEMORY_SETTERS = {name: _setter(where, read) for name, (where, read) in _ATTRIBUTES.items()}
+def _set_on_server(server: Server, where: str, new: Any) -> None:
+    """The server gets all values at once: with a new policy and the old limit, it could evict by itself."""
+    eviction, store = server.coordinator.eviction, server.coordinator.store
+    if where != "limit":
+        eviction.configure(**{where: new})
+    memory = new if where == "limit" else server.settings.redis.memory
+    redis = evolve(server.settings.redis, memory=memory, memory_policy=eviction.policy)
+    server.settings = evolve(server.settings, redis=redis)
+    store.limit_server(
+        memory, redis.memory_policy, memory_parameters(server) | {"maxmemory": redis.server_maxmemory}
+    )
+
+
+MEMORY_SETTERS = {name: _setter(name) for name in _ATTRIBUTES}
 """By name: validates a value and returns the function that sets it."""

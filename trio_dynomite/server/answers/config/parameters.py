@@ -25,6 +25,7 @@ from trio_dynomite.server.answers.config.safety_parameters import (
     APPENDFSYNC,
     SAFETY_SETTERS,
     appendfsync_of,
+    immutable,
     set_level,
 )
 from trio_dynomite.server.notifications import format_classes, parse_classes
@@ -58,6 +59,36 @@ CONSTANTS: Mapping[str, str] = {
     "syslog-enabled": "no",
 }
 """Redis's parameters with a constant value here."""
+_AT_START: Mapping[str, str] = {
+    "appendonly": "storage.engine or redis.append_only",
+    "availability-zone": "the node's rack",
+    "bind": "the node's host",
+    "cluster-databases": "cluster.databases",
+    "cluster-node-timeout": "timeouts.down_after",
+    "cluster-port": "the node's peer_port",
+    "databases": "cluster.databases",
+    "dir": "storage.path",
+    "port": "the node's client_port",
+    "proto-max-bulk-len": "limits.bulk",
+    "requests-in-flight": "limits.requests_in_flight",
+    "save": "storage.snapshot_every",
+    "tls-auth-clients": "tls.client_certificates",
+    "tls-ca-cert-file": "tls.ca",
+    "tls-cert-file": "tls.cert",
+    "tls-cluster": "peers.tls",
+    "tls-key-file": "tls.key",
+    "tls-port": "the node's client_tls_port",
+}
+"""The counterparts of parameters that are fixed while a node runs."""
+SCRIPT_TIME = "busy-reply-threshold"
+_SCRIPT_TIMES = (SCRIPT_TIME, "lua-time-limit")
+_LOG_LEVELS = {
+    "debug": "debug",
+    "verbose": "info",
+    "notice": "info",
+    "warning": "warning",
+    "nothing": "error",
+}
 
 _CLIENT_INPUT_LEAST = 1 << 20
 _INT_MAX = 2**31 - 1
@@ -169,6 +200,29 @@ def _set_percentiles(server: Server, value: bytes) -> Act:
     return lambda: setattr(server.statistics, "percentiles", tuple(shares))
 
 
+def _set_script_time(server: Server, value: bytes) -> Act:
+    """Redis lets a script go on after this time, but a node stops it. So the limit can only be raised."""
+    milliseconds = number_within(value, 0)
+
+    def act() -> None:
+        server.config.update(dict.fromkeys(_SCRIPT_TIMES, b"%d" % milliseconds))
+        server.scripts.time_max_s = max(server.settings.timeouts.script, min(milliseconds, _INT_MAX) / 1000)
+
+    return act
+
+
+def _set_log_level(server: Server, value: bytes) -> Act:
+    word = value.decode("latin-1").lower()
+    if word not in _LOG_LEVELS:
+        raise ValueError(f"argument(s) must be one of the following: {', '.join(_LOG_LEVELS)}")
+
+    def act() -> None:
+        server.config["loglevel"] = word.encode()
+        server.set_log_level(_LOG_LEVELS[word])
+
+    return act
+
+
 def _set_password(server: Server, value: bytes) -> Act:
     rules = [b"resetpass", b"#" + hash_of(value) if value else b"nopass"]
     if reason := server.peer_users.why_not_change(DEFAULT, rules):
@@ -183,6 +237,7 @@ _SETTERS: Mapping[str, Callable[[Server, bytes], Act]] = {
     "latency-monitor-threshold": _set_latency_threshold,
     "latency-tracking": _set_latency_tracking,
     "latency-tracking-info-percentiles": _set_percentiles,
+    "loglevel": _set_log_level,
     "maxclients": _set_clients,
     "notify-keyspace-events": _set_notifications,
     "read-consistency": _set_read_level,
@@ -195,6 +250,7 @@ _SETTERS: Mapping[str, Callable[[Server, bytes], Act]] = {
     "write-consistency": _set_write_level,
     "request-timeout": _set_request_timeout,
     "requirepass": _set_password,
+    **dict.fromkeys(_SCRIPT_TIMES, _set_script_time),
     **MEMORY_SETTERS,
     **SAFETY_SETTERS,
 }
@@ -246,6 +302,7 @@ def _live(server: Server) -> dict[str, str]:
         "timeout": str(server.idle.timeout_s),
         "tracking-table-max-keys": str(server.tracking.max_keys),
         "write-consistency": server.write_level.name,
+        **dict.fromkeys(_SCRIPT_TIMES, str(round(timeouts.script * 1000))),
         **_tls_parameters(server),
         **memory_parameters(server),
         **_storage_parameters(server),
@@ -286,7 +343,7 @@ def prepare(server: Server, name: str, value: bytes) -> Act:
         kept = check(name, value)
         return lambda: server.config.update({name: kept})
     if value.lower() != now.lower():
-        raise ValueError("can't set immutable config")
+        raise ValueError(immutable(_AT_START.get(name)))
     return lambda: None
 
 
@@ -295,5 +352,5 @@ def _storage_parameters(server: Server) -> dict[str, str]:
     settings = server.settings
     if (setting := sync_setting(settings)) is None:
         return {}
-    own = {"appendonly": "yes", "dir": settings.storage.path} if settings.storage.engine == "rocksdb" else {}
-    return {APPENDFSYNC: appendfsync_of(setting[1]), **own}
+    own = {"dir": settings.storage.path} if settings.storage.engine == "rocksdb" else {}
+    return {"appendonly": "yes", APPENDFSYNC: appendfsync_of(setting[1]), **own}

@@ -13,7 +13,15 @@ from trio_dynomite.cluster.cluster import Cluster
 from trio_dynomite.config import Settings
 from trio_dynomite.config.changes import Change, changes
 from trio_dynomite.data.stamp import horizon_at
-from trio_dynomite.server.answers.config.kept import EVENTS, PARAMETERS, SET_AT_START, worded
+from trio_dynomite.server.answers.config.kept import (
+    EVENTS,
+    PARAMETERS,
+    SET_AT_START,
+    Parameter,
+    parameters_of,
+    why_fixed,
+    worded,
+)
 from trio_dynomite.server.answers.config.parameters import prepare
 from trio_dynomite.server.answers.config.safety import ALWAYS, sync_setting
 from trio_dynomite.server.answers.config.safety_parameters import APPENDFSYNC, appendfsync_of, without_effect
@@ -38,7 +46,9 @@ def start(server: Server) -> None:
     settings = server.settings
     defaults = Settings(nodes=settings.nodes)
     for setting, parameter in SET_AT_START.items():
-        if (value := worded(settings, setting)) == worded(defaults, setting):
+        if (value := worded(settings, setting)) == worded(defaults, setting) or why_fixed(
+            settings, parameter.name
+        ):
             continue
         if setting == EVENTS:
             server.notifications.want(parse_classes(value.encode()), _SINCE_START)
@@ -54,7 +64,7 @@ def missing_events(server: Server, settings: Settings) -> str:
 
 def put_in_force(server: Server, before: Settings, now: Settings) -> list[tuple[Change, str]]:
     """Apply what can change, and return all differences with the reason why each is not in effect, or ""."""
-    outcomes, syncs = [], sync_setting(server.settings)
+    outcomes, syncs, parameters = [], sync_setting(server.settings), parameters_of(server.settings)
     _change_access(server, now.access)
     for change in changes(before, now):
         if change.setting in _ACCESS:
@@ -70,8 +80,10 @@ def put_in_force(server: Server, before: Settings, now: Settings) -> list[tuple[
             server.notifications.want(parse_classes(change.now.encode()), _stamp(server.coordinator.cluster))
             server.notifications.share(lambda: None)
             why = ""
+        elif change.setting in parameters:
+            why = _set_parameter(server, parameters[change.setting], change)
         elif change.setting in PARAMETERS:
-            why = _set_parameter(server, change)
+            why = ""  # it is for nodes with other storage
         elif syncs and change.setting == syncs[0] and change.now in (ALWAYS, syncs[1]):
             prepare(server, APPENDFSYNC, appendfsync_of(change.now).encode())()
             why = ""
@@ -81,8 +93,7 @@ def put_in_force(server: Server, before: Settings, now: Settings) -> list[tuple[
     return outcomes
 
 
-def _set_parameter(server: Server, change: Change) -> str:
-    parameter = PARAMETERS[change.setting]
+def _set_parameter(server: Server, parameter: Parameter, change: Change) -> str:
     try:
         prepare(server, parameter.name, str(parameter.worded(change.now)).encode())()
     except ValueError as why:

@@ -10,8 +10,9 @@ from trio_dynomite.access.user import User
 from trio_dynomite.access.users import Users
 from trio_dynomite.access.words import DEFAULT
 from trio_dynomite.config.edits import AnyEdit, Edit, UserEdit
-from trio_dynomite.server.answers.config.kept import EVENTS, PARAMETERS, event_classes, worded
-from trio_dynomite.server.answers.config.parameters import parameters
+from trio_dynomite.config.units import written_ms
+from trio_dynomite.server.answers.config.kept import EVENTS, event_classes, parameters_of, worded
+from trio_dynomite.server.answers.config.parameters import SCRIPT_TIME, parameters
 from trio_dynomite.server.answers.config.safety import ALWAYS, sync_setting
 from trio_dynomite.server.answers.config.safety_parameters import APPENDFSYNC
 
@@ -33,12 +34,14 @@ def written(server: Server, settings: Settings, then: Callable[[], None]) -> Non
 
 def _settings(server: Server, settings: Settings) -> Iterator[Edit]:
     now = parameters(server)
-    for setting, parameter in PARAMETERS.items():
+    for setting, parameter in parameters_of(server.settings).items():
         value = now[parameter.name].decode()
         if setting == EVENTS:
             value = event_classes(server.notifications.letters)
         if value != worded(settings, setting):
             yield Edit(setting, parameter.written(value))
+    if SCRIPT_TIME in server.config and server.scripts.time_max_s != settings.timeouts.script:
+        yield Edit("timeouts.script", written_ms(round(server.scripts.time_max_s * 1000)))
     if APPENDFSYNC in server.config and (at_start := sync_setting(server.settings)):
         setting, value = at_start
         value = ALWAYS if now[APPENDFSYNC] == ALWAYS.encode() else value

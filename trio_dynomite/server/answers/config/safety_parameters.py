@@ -6,7 +6,6 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING
 
-from trio_dynomite.config import kinds
 from trio_dynomite.config.checks import why_not_plain
 from trio_dynomite.model import Level
 from trio_dynomite.server.answers.config.inert_parameters import check
@@ -32,6 +31,12 @@ APPENDFSYNC = "appendfsync"
 def appendfsync_of(value: str) -> str:
     """Return Redis's word for the value of a `sync_setting`."""
     return "no" if value == "none" else value
+
+
+def immutable(setting: str | None) -> str:
+    """Return Redis's refusal of a parameter that is fixed while a node runs, with the way to change it."""
+    how = f"; change {setting} in the configuration, and restart the node" if setting else ""
+    return f"can't set immutable config{how}"
 
 
 def set_level(server: Server, kind: str, level: Level) -> None:
@@ -71,8 +76,8 @@ def _set_sync(server: Server, value: bytes) -> Act:
     if word not in SYNCS:
         raise ValueError(f"argument(s) must be one of the following: {', '.join(SYNCS)}")
     at_start = setting and appendfsync_of(setting[1])
-    if server.settings.storage.engine == kinds.ROCKSDB and word not in (ALWAYS, at_start):
-        raise ValueError("can't set immutable config")
+    if setting is not None and word not in (ALWAYS, at_start):
+        raise ValueError(immutable(setting[0]))
 
     def act() -> None:
         server.config[APPENDFSYNC] = word.encode()

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING
 from trio_dynomite import __version__
 from trio_dynomite.server.answers.answer import REDIS_VERSION, is_cluster
 from trio_dynomite.server.answers.cluster.shards import counted_replicas, replication_offset
+from trio_dynomite.server.answers.config.safety import sync_setting
 from trio_dynomite.server.modes import SUBSCRIBED
 from trio_dynomite.server.native import core_of
 from trio_dynomite.storage.contract import SLOTS
@@ -88,7 +89,8 @@ def client_fields(server: Server) -> Fields:
 def memory_fields(server: Server) -> Fields:
     """# Memory: the system's figures, and the sum of all keys, which `maxmemory` limits."""
     used, peak, eviction = resident_bytes(), peak_bytes(), server.coordinator.eviction
-    startup = server.statistics.startup_bytes
+    startup, keys = server.statistics.startup_bytes, eviction.keys_bytes
+    limit = eviction.limit or server.coordinator.store.health.server_limit
     total = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
     unsent = sum([client.pipe.unsent for client in server.clients.values()])
     overhead = min(used, startup + unsent)
@@ -107,11 +109,11 @@ def memory_fields(server: Server) -> Fields:
         **_script_memory(server),
         "total_system_memory": total,
         "total_system_memory_human": human(total),
-        "used_memory_keys": eviction.used,
-        "used_memory_keys_human": human(eviction.used),
-        "maxmemory": eviction.limit,
-        "maxmemory_human": human(eviction.limit),
-        "maxmemory_policy": eviction.garbage.policy,  # also if the node evicts for its server
+        "used_memory_keys": keys,
+        "used_memory_keys_human": human(keys),
+        "maxmemory": limit,
+        "maxmemory_human": human(limit),
+        "maxmemory_policy": eviction.policy,
         "mem_fragmentation_ratio": "1.00",
         "mem_fragmentation_bytes": 0,
         "mem_not_counted_for_evict": 0,
@@ -172,13 +174,13 @@ def persistence_fields(server: Server) -> Fields:
         "async_loading": 0,
         "rdb_changes_since_last_save": 0,
         **_snapshot_fields(server),
-        "aof_enabled": 0,
+        "aof_enabled": int(sync_setting(server.settings) is not None),
         "aof_rewrite_in_progress": 0,
         "aof_rewrite_scheduled": 0,
         "aof_last_rewrite_time_sec": -1,
         "aof_current_rewrite_time_sec": -1,
         "aof_last_bgrewrite_status": "ok",
-        "aof_last_write_status": "ok",
+        "aof_last_write_status": "err" if server.coordinator.store.health.has_unstored else "ok",
         "module_fork_in_progress": 0,
         "storage_engine": server.settings.storage.engine,
         "storage_failure": server.coordinator.store.health.refusal or "",

@@ -1,0 +1,160 @@
+"""WAITAOF: count the disks that have all writes so far.
+
+Every primary syncs its own disk. It asks each replica that has acknowledged its writes to do the same, so a
+count never rests on a setting or on a timer. A replica set for which no primary answers counts as 0, and so
+does a node of 0.4.0. `wait.py` asks in rounds.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from functools import partial
+from math import inf
+from typing import TYPE_CHECKING, Any
+
+from attrs import define, field
+
+from trio_dynomite.cluster.links.broadcast import gather
+from trio_dynomite.protocol.calls import SyncDisk, Synced, WaitForDisks
+from trio_dynomite.protocol.frames import Condition
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.links.acceptor import Acceptor
+    from trio_dynomite.cluster.links.broadcast import Broadcasts
+    from trio_dynomite.cluster.liveness.peer import Peer
+    from trio_dynomite.cluster.replication.batch import Batch
+    from trio_dynomite.cluster.roster import Roster
+    from trio_dynomite.coordinator.forwarding.parking import Parking
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
+    from trio_dynomite.coordinator.routing.table import RoutingTable
+
+_INCOMPLETE = int(Condition.NO_QUORUM | Condition.COPIES | Condition.NO_ACKS)
+
+
+@define(eq=False)
+class Disks:
+    """Counts them for the clients of this node, and for other nodes."""
+
+    roster: Roster
+    table: RoutingTable
+    broadcasts: Broadcasts
+    parking: Parking
+
+    def __attrs_post_init__(self) -> None:
+        self.broadcasts.listen_late(WaitForDisks, self._asked)
+        self.broadcasts.listen_late(SyncDisk, lambda acceptor, call, answer: self.sync(answer))
+
+    def count(
+        self, homes: Iterable[str], need: int, timeout_s: float, answer: Callable[[int, int], None]
+    ) -> None:
+        """Call `answer` with the numbers of WAITAOF, for this datacenter and these others."""
+        here = self.roster.node.datacenter
+
+        def ask(datacenter: str, counted: Callable[[tuple[int, int]], None]) -> None:
+            call = WaitForDisks(datacenter, need, timeout_s)
+            asks = [
+                partial(self.broadcasts.send, peer, call)
+                for peer in self.roster.peers.values()
+                if peer.is_up and peer.node.datacenter == datacenter
+            ]
+            own = [partial(self._asked, None, call)] * (datacenter == here)
+            gather([*asks, *own], lambda answers: counted(self._least(answers)))
+
+        asks = [partial(ask, datacenter) for datacenter in (here, *sorted(homes))]
+        gather(asks, lambda counts: answer(min([one[0] for one in counts]), min([one[1] for one in counts])))
+
+    def _least(self, answers: list[list[Synced]]) -> tuple[int, int]:
+        found = [one for answer in answers for one in answer]
+        if {one.replica_set for one in found} != {one.number for one in self.table.replica_sets}:
+            return 0, 0
+        return min([one.local for one in found]), min([one.replicas for one in found])
+
+    def _asked(self, acceptor: Acceptor | None, call: WaitForDisks, answer: Callable[[Any], None]) -> None:
+        _Wait(self, call.need, self.roster.turn.mono_s + call.timeout_s, answer).begin()
+
+    def sync(self, then: Callable[[bool], None]) -> None:
+        """Sync the writes up to those of this turn, and call `then` with whether the disk has them."""
+        store, turn = self.roster.store, self.roster.turn
+        if store.sync is None:
+            then(False)
+        else:
+            turn.soon(partial(store.sync, lambda failure: then(not (failure or store.health.has_unstored))))
+
+
+@define(eq=False)
+class _Wait:
+    """Waits for the disks of the keys that this node is primary for."""
+
+    whole: Disks
+    need: int
+    until_s: float
+    answer: Callable[[list[Synced]], None]
+    batches: dict[ReplicaSet, Batch] = field(factory=dict)
+    """The last batch on each replica set."""
+    disks: dict[Peer | None, bool | None] = field(factory=dict)
+    """Whether the nodes that were asked have synced; None until they answer. The key None is this node."""
+    is_over: bool = False
+
+    def begin(self) -> None:
+        """Check now, after each acknowledgement and sync, and at the timeout."""
+        for replica_set in self.whole.table.replica_sets:
+            if replica_set.is_primary and replica_set.is_ready:
+                has_more = len(replica_set.batch.effects) > 0
+                batch = self.batches[replica_set] = replica_set.batch if has_more else replica_set.sent
+                batch.is_urgent = batch.is_urgent or has_more
+                if has_more or batch.outstanding:
+                    batch.waiting += [(need, self, b"") for need in range(1, len(replica_set.copies) + 1)]
+        if self.batches:
+            self.disks[None] = None
+            self.whole.sync(partial(self._synced, None))
+        self._poll()
+
+    def done(self, reply: bytes) -> None:
+        """Check again: a replica has acknowledged a batch, or never will."""
+        self._look()
+
+    def _poll(self) -> None:
+        self._look()
+        if not self.is_over:
+            self.whole.parking.call(self._poll)
+
+    def _synced(self, node: Peer | None, answer: object) -> None:
+        self.disks[node] = answer is True
+        self._look()
+
+    def _look(self) -> None:
+        """Ask the replicas that have the writes by now. Answer if there are enough, or at the timeout."""
+        if self.is_over:
+            return
+        disks = self.disks
+        for peer in [peer for one in self.batches for peer in one.copies] if self.need > 0 else ():
+            if peer not in disks and self._has_all(peer):
+                disks[peer] = None
+                self.whole.broadcasts.send(peer, SyncDisk(), partial(self._synced, peer))
+        found = [
+            Synced(
+                one.number, int(disks[None] is True), sum([disks.get(peer) is True for peer in one.copies])
+            )
+            for one in self.batches
+        ]
+        is_enough = all([disks[None] is not None and one.replicas >= self.need for one in found])
+        if is_enough or self.whole.roster.turn.mono_s >= self.until_s:
+            self.is_over = True
+            self.answer(found)
+
+    def _has_all(self, peer: Peer) -> bool:
+        """Whether a replica has acknowledged the batches that concern it, and has missed no earlier write."""
+        link = peer.link
+        if (
+            link is None
+            or not peer.is_up
+            or peer.hints
+            or peer.lacks_since_s < inf
+            or peer.flags & _INCOMPLETE
+        ):
+            return False
+        return all(
+            peer.agrees(one.number) and batch is not one.batch and not link.awaits(batch)
+            for one, batch in self.batches.items()
+            if peer in one.copies
+        )

@@ -1,0 +1,42 @@
+"""Weigh the keys of a store on request. Without `maxmemory`, writes do not pay for a count (`usage.py`).
+
+Each request weighs a bounded number of keys, in the slots that have waited longest. So the result is exact
+for a small store. In a large one, the other slots count with the mean size that their keys had last time.
+"""
+
+from itertools import islice
+
+from attrs import define, field
+
+from trio_dynomite.data.record import VALUE
+from trio_dynomite.storage.contract import SLOTS
+from trio_dynomite.storage.memory import MemoryStore
+
+_AT_ONCE = 2000
+
+
+@define(eq=False)
+class Scale:
+    """Remembers what it has weighed of one store."""
+
+    _means: dict[int, float] = field(factory=dict)
+    """For each slot, the mean bytes of a key."""
+    _next: int = 0
+
+    def weigh(self, store: MemoryStore) -> int:
+        """Return the bytes of the keys with a value."""
+        counts: list[int] = [
+            size - dead for size, dead in zip(map(len, store.records[:]), store.dead[:], strict=True)
+        ]
+        filled = [slot for slot in (*range(self._next, SLOTS), *range(self._next)) if counts[slot]]
+        means, left = self._means, _AT_ONCE
+        for slot in filled:
+            if left <= 0:
+                self._next = slot
+                break
+            found = [(key, store.get(slot, key)) for key in islice(store.keys(slot), _AT_ONCE)]
+            if sizes := [store.weight_of(key, record) for key, record in found if record[VALUE] is not None]:
+                means[slot] = sum(sizes) / len(sizes)
+            left -= len(found)
+        usual = sum(means.values()) / max(1, len(means))
+        return round(sum([counts[slot] * means.get(slot, usual) for slot in filled]))
