@@ -111,6 +111,22 @@ def test_keys_of_two_homes_are_refused_together():
     assert cluster.ask("a1", "EXISTS w1") == cluster.ask("a1", "EXISTS e1 e{1}") == 0
 
 
+@pytest.mark.parametrize("primaries", ["spread", "one rack"])
+def test_the_patterns_of_sort_count_for_its_home(primaries):
+    rules = {"homes.prefixes": ((b"w", "dc1"),), "cluster.primaries": primaries}
+    cluster = started("a1 b1 x1", settings=rules)
+    assert "error" not in cluster.admin("a1", "/api/homes", home="dc2", prefix="e")
+    settle_homes(cluster)
+    cluster.ask("a1", "RPUSH west e1 e2", "RPUSH within w1", "RPUSH free 1 2", "SET w1 v", "MSET e1 2 e2 1")
+    cluster.wait(0.5)
+
+    for node, level in (("a1", "DC_ONE"), ("b1", "DC_QUORUM"), ("x1", "DC_QUORUM")):
+        ask = cluster.connect(node, level).ask
+        assert "two home datacenters, dc1 and dc2" in ask("SORT west BY e*")
+        assert ask("SORT within BY nosort GET *") == ["v"]
+        assert ask("SORT free BY e*") == ["2", "1"]
+
+
 def test_writes_are_refused_while_their_home_is_unreachable():
     cluster = started()
     cluster.ask("a1", "SET key v")

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
+from trio_dynomite.commands.keys.sort_options import patterns
 from trio_dynomite.commands.spec import CommandSpec, Routing
 from trio_dynomite.coordinator.requests import pipelines
 from trio_dynomite.coordinator.requests.internal_commands import RUNS_SCRIPTS, TRANSACTION, may_change
@@ -59,6 +60,15 @@ class Homeward:
         """Whether its level gives its keys without a home one that is elsewhere, or moving."""
         is_everywhere, routing = session.write_level is Level.DC_EACH_SAFE_QUORUM, self.routing
         return is_everywhere and (routing.is_level_moving or routing.level_home not in ("", routing.here))
+
+    def names_of(self, spec: CommandSpec, args: list[bytes]) -> list[bytes]:
+        """Return the names that decide on the home of a request: also the stems of SORT's patterns.
+
+        Where the home depends on the elements, SORT is checked as it runs."""
+        if spec.more_keys is None:
+            return spec.keys(args)
+        stems = [pattern.partition(b"*")[0] for _, pattern in patterns(args)]
+        return [*spec.keys(args), *filter(self.routing.homing.now.decides, stems)]
 
     def router(self, session: Paced, specs: Sequence[CommandSpec], names: list[bytes]) -> Router:
         """Return the router for requests that run together. Raises CommandError.

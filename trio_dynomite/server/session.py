@@ -545,7 +545,7 @@ class Session(Paced):
     def _submit_changed(self, spec: CommandSpec, args: list[bytes]) -> tuple[Router, bytes | None]:
         try:
             named, words = for_nodes(self, spec, args, self.database)
-            router = self.server.homes.router(self, [spec], named.keys(words))
+            router = self.server.homes.router(self, [spec], self.server.homes.names_of(named, words))
         except CommandError as refusal:
             self.server.statistics.tallies.failed(spec.name, str(refusal))
             return self.server.coordinator.router, replies.error(str(refusal))
@@ -630,7 +630,8 @@ class Session(Paced):
         requests = [(spec, args)] if queued is None else queued.requests
         if any(
             [
-                one.name in ("copy", "move") or (one.name in RUNS_SCRIPTS and not one.keys(words))
+                one.name in ("copy", "move", "sort", "sort_ro")
+                or (one.name in RUNS_SCRIPTS and not one.keys(words))
                 for one, words in requests
             ]
         ):

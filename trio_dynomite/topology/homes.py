@@ -42,6 +42,11 @@ class Homes(msgspec.Struct, array_like=True, frozen=True):
                 return "" if home == NO_HOME else home
         return self.of_database(database)
 
+    def decides(self, stem: bytes) -> bool:
+        """Whether all names that begin with `stem` have one home, and the same."""
+        key, home = split(stem)[1], self.of(stem)
+        return bool(home) and all([its == home for prefix, its in self.prefixes if prefix.startswith(key)])
+
     def of_database(self, database: int) -> str:
         """Like `of`, for the keys that no prefix decides."""
         home = next((home for number, home in self.databases if number == database), self.default)

@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from itertools import takewhile
 
+from trio_dynomite.commands.keys.sort_options import patterns
 from trio_dynomite.commands.spec import CommandSpec, Routing
 from trio_dynomite.commands.table import find
 from trio_dynomite.coordinator.requests.announcements import depends
@@ -68,6 +69,8 @@ def of_many_jobs(commands: list[list[bytes]]) -> list[Request]:
 def _keys(spec: CommandSpec, args: list[bytes]) -> list[bytes]:
     """Return none for a command that would behave differently in a transaction."""
     if spec.routing in (Routing.SESSION, Routing.KEYSPACE) or spec.blocking or spec.name in ("copy", "move"):
+        return []
+    if spec.more_keys is not None and patterns(args):  # they may lead to another home
         return []
     try:
         return spec.keys(args)
