@@ -69,7 +69,7 @@ def test_a_snapshot_of_redis_is_read_up_to_the_damage() -> None:
             verify(data + NO_CHECKSUM)
             for item in RdbFile(data + NO_CHECKSUM):
                 if isinstance(item, Entry):
-                    steps_of(item)
+                    steps_of(item, 100 << 20)
 
     verify(RDB + NO_CHECKSUM)
     fuzz(read, [RDB], lambda rng, data: spoil(rng, data, LENGTHS))

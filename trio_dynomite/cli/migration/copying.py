@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import AsyncIterator, Iterable, Iterator, Sequence
 from contextlib import aclosing
 
@@ -20,6 +20,8 @@ from trio_dynomite.data.databases import name_of, split
 
 _KEYS, _BYTES = 500, 1 << 20
 """The most keys and bytes in one batch. A single key may be larger."""
+_HELD_BYTES = 32 * _BYTES
+"""The most that waits for more keys of its database."""
 _COUNTS = 5
 _AGAIN_S = 0.4
 
@@ -127,15 +129,21 @@ def batches(entries: Iterable[Entry]) -> Iterator[list[Entry]]:
 
 
 async def in_pieces(items: Iterable[Item]) -> AsyncIterator[Sequence[Item]]:
-    """Divide the items of a file into pieces. Other tasks run in between."""
-    piece: list[Item] = []
-    size = 0
+    """Divide the items of a file into pieces of one database each. Other tasks run in between.
+
+    Backups are in the order of slots, which mixes the databases, and each batch waits for the disks."""
+    pieces, sizes, held = defaultdict[int, list[Item]](list), Counter[int](), 0
     for item in items:
-        piece.append(item)
-        size += len(item.payload) if isinstance(item, Entry) else 0
-        if len(piece) == _KEYS or size > _BYTES:
-            yield piece
-            piece, size = [], 0
-            await trio.lowlevel.checkpoint()
-    if piece:
+        database, size = (item.database, len(item.payload)) if isinstance(item, Entry) else (0, 0)
+        pieces[database].append(item)
+        sizes[database] += size
+        held += size
+        if held > _HELD_BYTES:
+            ((database, _),) = sizes.most_common(1)
+        elif len(pieces[database]) < _KEYS and sizes[database] <= _BYTES:
+            continue
+        held -= sizes.pop(database)
+        yield pieces.pop(database)
+        await trio.lowlevel.checkpoint()
+    for piece in pieces.values():
         yield piece

@@ -16,7 +16,7 @@ from attrs import define, evolve, field
 from trio_dynomite.cli.migration.cluster_ids import ClusterIds
 from trio_dynomite.cli.migration.entries import NEWEST, Entry, Library
 from trio_dynomite.cli.migration.evictions import Evictions
-from trio_dynomite.cli.migration.large import REPEATED, Steps, steps_of
+from trio_dynomite.cli.migration.large import REPEATED, Steps, TooLongError, steps_of
 from trio_dynomite.cli.migration.nursery import open_nursery
 from trio_dynomite.cli.migration.server import (
     CONNECT_S,
@@ -59,6 +59,8 @@ _NO_QUORUM = f"NOREPLICAS {_QUORUM} needs"
 _STARTS = 3
 """How often a large collection is written from its start."""
 _SCANNED = 1000
+_BULK, _BULK_BYTES = "proto-max-bulk-len", 100 << 20
+"""The longest argument, and its usual value, for users who may not ask."""
 _UNKNOWN_TYPE = f"the cluster does not have its type: an array, or newer than those of {NEWEST}"
 
 
@@ -91,6 +93,8 @@ class Target:
     repeats: int = 0
     """How often requests were sent again, which may have run already."""
     ids: ClusterIds = field(factory=ClusterIds)
+    longest: int = _BULK_BYTES
+    """The bytes of one argument. After a longer one, a node closes the connection."""
     _unusable: list[str] = field(factory=list)
     """See `Server.refusals_of_databases`."""
     _evictions: Evictions = field(factory=Evictions)
@@ -124,7 +128,7 @@ class Target:
         return self._evictions.facts
 
     async def inspect(self) -> None:
-        """Learn the cluster's time and databases, and choose the consistency level."""
+        """Learn the cluster's time, databases and limits, and choose the consistency level."""
         async with aclosing(Server(self.options)) as server:
             await server.greet()
             answering = sorted(self.options.seeds, key=lambda seed: seed != server.address)
@@ -138,6 +142,7 @@ class Target:
             self._is_raised = is_weak and has_quorums and not self.options.level
             self._keep_level_reachable([probe])
             self._unusable = await server.refusals_of_databases()
+            self.longest = int((await server.settings(_BULK)).get(_BULK, _BULK_BYTES))
             await self._evictions.begin(server)
             self.ids.see([*self.nodes.values(), {} if is_error(info) else facts_in(info)])
 
@@ -267,9 +272,9 @@ class Target:
         small = []
         for entry in {entry.key: entry for entry in entries}.values():
             try:
-                steps = steps_of(entry)
-            except CommandError:
-                self.refuse(entry.database, entry.key, _UNKNOWN_TYPE)
+                steps = steps_of(entry, self.longest)
+            except (CommandError, TooLongError) as why:
+                self.note(entry, str(why) if isinstance(why, TooLongError) else _UNKNOWN_TYPE)
                 continue
             if steps is None:
                 small.append(entry)
@@ -283,7 +288,7 @@ class Target:
                 self.note(entry, str(reply) if isinstance(reply, ClientError) else "")
 
     async def _make(self, entry: Entry, steps: Steps) -> str:
-        """Write a large collection. Returns why that failed, or ""."""
+        """Write a large value. Returns why that failed, or ""."""
         for _ in range(_STARTS):
             for batch in steps.batches:
                 patience, replies = _Patience(self.name), await self.attempt(entry.database, batch)
