@@ -21,6 +21,15 @@ _STATES = {
 }
 
 
+def printable(part: Any) -> Any:
+    """A document whose texts a terminal only shows. Settings and clients choose many of them."""
+    if isinstance(part, Mapping):
+        return {name: printable(value) for name, value in part.items()}
+    if isinstance(part, list):
+        return [*map(printable, part)]
+    return words.clean(part) if isinstance(part, str) else part
+
+
 def sign(node: Document) -> str:
     """Whether a node serves, is busy with itself, or is down."""
     if node["liveness"] == "down":

@@ -7,7 +7,7 @@ from typing import Any
 
 from trio_dynomite.admin import words
 from trio_dynomite.cli import _options
-from trio_dynomite.cli._document import Document, load_of, reserve, sentence, sign, state_since
+from trio_dynomite.cli._document import Document, load_of, printable, reserve, sentence, sign, state_since
 from trio_dynomite.cli._http import cluster
 from trio_dynomite.cli._lines import Cell, Column, item, paragraph, table
 from trio_dynomite.cli._problems import problem_line, problems_and_jobs
@@ -78,6 +78,7 @@ def rows(document: Document) -> Iterator[Document]:
 
 def lines(document: Document, width: int, style: Style, *, has_all: bool = False) -> list[str]:
     """The answer, what is wrong, what is under way, and the nodes."""
+    document = printable(document)
     said = f"{document['cluster']['name']}: {sentence(document)}"
     answer = paragraph(said, width, colour=document["status"], style=style)
     found = problems_and_jobs(document, width, style)

@@ -94,6 +94,18 @@ shop: no key can be read or written.
     )
 
 
+def test_status_prints_no_control_characters() -> None:
+    told = document(node("n\x1b[2J", rack="a\x07"))
+    problem = {"kind": "k", "severity": "warning", "nodes": [], "since": None}
+    told["problems"].append(
+        problem | dict.fromkeys(("text", "detail", "advice", "command"), "/mnt/\x1b]0;\x9b")
+    )
+
+    text = shown(told)
+
+    assert (text.replace("\n", "").isprintable(), text.count("/mnt/\\x1b]0;\\x9b")) == (True, 4)
+
+
 def test_status_names_the_available_and_the_unavailable_datacenter() -> None:
     fra = [node("f1", "fra", "a"), down("f2", "fra", "b"), down("f3", "fra", "c")]
     dub = [node("d1", "dub", "a"), node("d2", "dub", "b"), node("d3", "dub", "c")]

@@ -18,7 +18,9 @@ from trio_dynomite.storage.files import hand_over, sync_folder
 from trio_dynomite.storage.last_run import write_last_run
 from trio_dynomite.storage.start import BEHIND
 
-_TABLE = ".sst"
+_TABLE, _UNFINISHED = ".sst", ".restoring"
+_NO_DATA = ("lost+found", _UNFINISHED)
+"""What an empty volume may have."""
 
 
 def restore(settings: Settings, node: str, source: str | None, file: str) -> tuple[Path, Path]:
@@ -34,17 +36,25 @@ def restore(settings: Settings, node: str, source: str | None, file: str) -> tup
     backup = _newest(settings, node) if source is None else Path(source)
     if not (backup / "CURRENT").is_file():
         raise _refused("rocksdb.backup_path", f"{backup} is no backup")
-    if target.exists():
+    is_there = target.exists()
+    if is_there and not (target.is_dir() and all([one.name in _NO_DATA for one in target.iterdir()])):
         raise _refused("storage.path", f"{target} is there: move it away first; {backup} was not touched")
-    beside = target.with_name(target.name + ".restoring")
+    # A mounted volume cannot be replaced, so it is filled from within.
+    beside = target / _UNFINISHED if is_there else target.with_name(target.name + _UNFINISHED)
     shutil.rmtree(beside, ignore_errors=True)
     missing = [*takewhile(lambda folder: not folder.exists(), beside.absolute().parents)]
     shutil.copytree(backup, beside, copy_function=_copy)
     write_last_run(beside, engine, BEHIND)  # backups of older versions have no such note
-    hand_over([*missing, beside, *beside.rglob("*")], beside.absolute().parents[len(missing)], Path(file))
+    models = beside.absolute().parents[len(missing)], target.absolute().parents[len(missing)], Path(file)
+    hand_over([*missing, *[target] * is_there, beside, *beside.rglob("*")], *models)
     os.sync()
-    beside.rename(target)
-    sync_folder(target.parent)
+    if is_there:
+        for path in sorted(beside.iterdir(), key=lambda path: path.name != "CURRENT"):
+            path.rename(target / path.name)  # CURRENT first: RocksDB then refuses to open a part of the files
+        beside.rmdir()
+    else:
+        beside.rename(target)
+    sync_folder(beside.parent)
     return backup, target
 
 

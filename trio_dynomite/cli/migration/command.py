@@ -38,7 +38,7 @@ from trio_dynomite.cli.migration.outcome import (
 from trio_dynomite.cli.migration.record import Record, path_of
 from trio_dynomite.cli.migration.resuming import recognize
 from trio_dynomite.cli.migration.scan import Running
-from trio_dynomite.cli.migration.server import SourceError, now_ms
+from trio_dynomite.cli.migration.server import LostError, SourceError, now_ms
 from trio_dynomite.client.options import Options
 from trio_dynomite.errors import ConfigError, DamagedFile, MigrationError
 from trio_dynomite.wording import counted
@@ -109,7 +109,7 @@ class _Import:
                 else:
                     options = self._noted(source_options(self.options.source))
                     async with aclosing(Running(options)) as source:
-                        await source.open()
+                        await self._open(source)
                         await cluster.inspect()
                         copy.expected = source.size
                         await (self._follow if self.options.follow else self._from_server)(copy, source)
@@ -121,6 +121,15 @@ class _Import:
             finally:
                 self.written = cluster.written
             nursery.cancel_scope.cancel()
+
+    async def _open(self, source: Running) -> None:
+        try:
+            await source.open()
+        except LostError as error:
+            if ":" in self.options.source or source.servers:
+                raise
+            missing = f"{self.options.source}: no such file or directory"  # a bare word may be either
+            raise MigrationError(f"{missing}, and as a host, {error}") from None
 
     def _noted(self, options: Options) -> Options:
         if why := ignored_in(options):

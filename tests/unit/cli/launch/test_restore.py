@@ -67,10 +67,19 @@ def test_impossible_restore_is_refused(
 def test_restore_does_not_overwrite_existing_data(
     backup: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    (tmp_path / "data" / "node1").mkdir(parents=True)
+    (tmp_path / "data" / "node1" / "hints").mkdir(parents=True)
     assert restore(tmp_path, "--node", "node1") == exits.MISUSE
     assert "move it away first" in capsys.readouterr().err
     assert backup.exists()
+
+
+@pytest.mark.usefixtures("backup")
+def test_restore_fills_an_empty_volume_in_place(tmp_path: Path) -> None:
+    (data := tmp_path / "data" / "node1").joinpath("lost+found").mkdir(parents=True)
+    inode = data.stat().st_ino
+    assert restore(tmp_path, "--node", "node1") == exits.CLEAN
+    assert {file.name for file in data.iterdir()} == {"CURRENT", "000004.sst", "last-run", "lost+found"}
+    assert data.stat().st_ino == inode
 
 
 def test_restore_without_a_backup_fails_with_a_message(
