@@ -7,6 +7,7 @@ from pathlib import Path
 from random import Random
 
 import pytest
+from redis import Redis
 
 from tests.clusters import SUSPICIOUS
 from tests.integration import forking
@@ -15,7 +16,7 @@ from tests.integration.cluster import QUORUM, Writers, client, set_all
 from tests.integration.every_type import WRITES, look
 from tests.integration.s3 import BUCKET, s3_server
 from trio_dynomite.backup.manifest import MARKER
-from trio_dynomite.testing.local import wait_until
+from trio_dynomite.testing.local import HOST, wait_until
 
 pytestmark = pytest.mark.integration
 
@@ -169,10 +170,57 @@ def test_an_interrupted_restore_is_not_backed_up_and_is_repeated(make_cluster, t
         wait_until(lambda: node.command("DBSIZE") > 1, "keys arrive")
         command.process.send_signal(signal.SIGKILL)
     assert "while it is restored" in said(run(cluster, "backup", "--to", tmp_path))
+    status = run(cluster, "status")
+    assert (status.returncode, f"restore of {Path(first).name} has not finished" in said(status)) == (1, True)
 
     done = forking.run(*words)
 
     assert (done.returncode, node.command("DBSIZE"), first in said(done)) == (0, 20_000, True)
+    assert not has_problem(node, "restore_unfinished")
+
+
+def test_replace_deletes_nothing_for_a_backup_of_a_namesake_or_one_that_does_not_fit(make_cluster, tmp_path):
+    fill((old := make_cluster(SINGLE, sections()))["node1"], 300, 10_000)
+    path = backup(old, tmp_path)["path"]
+    node = (cluster := make_cluster(SINGLE, sections(limits={"max_memory": "2mb"})))["node1"]
+    node.command("SET", "live", 1)
+
+    guessed, named = restore(cluster, tmp_path, "--replace"), restore(cluster, path, "--replace")
+
+    assert (guessed.returncode, named.returncode, node.command("KEYS", "*")) == (2, 2, [b"live"])
+    assert ("another cluster that is also named" in said(guessed), f"--from {path}" in said(guessed)) == (
+        True,
+        True,
+    )
+    assert "raise limits.max_memory" in said(named)
+    node.command("CONFIG", "SET", "maxmemory", 0)
+    assert (restore(cluster, path, "--replace").returncode, node.command("DBSIZE")) == (0, 300)
+
+
+def test_the_database_setup_undoes_a_flushall_of_a_hash_above_the_limit(tmp_path, hold_ports):
+    def typed(*words):
+        done = forking.run(*words, cwd=tmp_path)
+        assert done.returncode == 0, said(done)
+        return done.stdout
+
+    port, fields = hold_ports(10)[0], {b"%d" % one: Random(one).randbytes(300_000) for one in range(5)}
+    typed("init", "--for", "database", "--nodes", "1", "--port", str(port))
+    with (
+        forking.running("--node", "node1", "--set", "limits.bulk=1mb", cwd=tmp_path),
+        Redis(HOST, port) as db,
+    ):
+        wait_until(lambda: [*tmp_path.glob("cluster-backups/*.json")], "the schedule has made a backup")
+        db.hset("heavy", mapping=fields)
+        typed("backup")
+        db.flushall()
+        typed("backup")
+        listed = json.loads(typed("backup", "--list", "--json"))["backups"]
+        assert [one["keys"] for one in listed[-2:]] == [1, 0]
+
+        typed("restore", "--cluster", "--replace", "--from", listed[-2]["name"])
+
+        assert db.hgetall("heavy") == fields
+        assert db.info("all")["rocksdb_room_bytes"] > 0
 
 
 def test_restore_passes_over_a_node_that_hangs(make_cluster, tmp_path):

@@ -405,6 +405,25 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             "See why backups no longer run, and make one:",
             ("backup",),
         ),
+        "destination_missing": Advice(
+            WARNING,
+            "Backups of the cluster have no destination",
+            "So it makes none. Any backups of the nodes themselves are lost with their machines.",
+            "Set backup.destination on all nodes, and restart each in turn. Or delete backup.every.",
+        ),
+        "destination_awaited": Advice(
+            NOTICE,
+            "A backup waits for its destination",
+            "{raw_reason}.",
+            "It goes on by itself when the destination answers.",
+        ),
+        "restore_unfinished": Advice(
+            WARNING,
+            "The restore of {raw_reason} has not finished",
+            "Keys are missing until it has, and the cluster makes no backups.",
+            "If `restore --cluster` no longer runs, run it again. To keep the cluster as it is:",
+            "DEL trio-dynomite:restoring",
+        ),
         # Replicas
         "link_down": Advice(
             WARNING,

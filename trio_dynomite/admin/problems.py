@@ -42,15 +42,21 @@ _GRACE_S = {
 }
 """These problems are reported only after this many seconds."""
 _OF_HOMES = frozenset({"homes_unchosen", "home_unknown", "home_move_stuck", "home_taken"})
-_SHARED = _OF_HOMES | frozenset(
-    {"rings_differ", "peers_behind", "slots_moving", "move_stuck", "nodes_refuse", "seeds_unmet"}
-    | {"users_unsaved"}
+_OF_BACKUPS = frozenset({"destination_missing", "restore_unfinished"})
+_SHARED = (
+    _OF_HOMES
+    | _OF_BACKUPS
+    | frozenset(
+        {"rings_differ", "peers_behind", "slots_moving", "move_stuck", "nodes_refuse", "seeds_unmet"}
+        | {"users_unsaved"}
+    )
 )
 """Several nodes report the same problem: the worst is shown."""
 _DEPARTURES = frozenset({"nodes_leaving", "nodes_left"})
 """The reports of each of these kinds are joined into one."""
 _OF_OTHERS = _DEPARTURES.union(
     _OF_HOMES,
+    _OF_BACKUPS,
     {"reports_missing", "hints_lost", "tombstones_held", "peers_behind", "slots_moving", "move_stuck"},
 )
 """These are not about the node that reports them."""

@@ -13,6 +13,8 @@ rules:
 3. The commit logs are taken before that. So a committed transaction is in them, or on a majority of its keys'
    replicas.
 4. The leader writes the manifest last, when it has found all chunks.
-5. Only a new backup deletes older ones, and only those of its own cluster (`retention.py`).
+5. Only a new backup deletes older ones, and only those of its own cluster (`retention.py`). An empty one
+   deletes none that has keys.
 6. A cluster makes no backup while it is restored. The leader looks for the restore's key before and after.
+7. Each request to a bucket is repeated while that is unavailable (`patience.py`), so no caller repeats one.
 """

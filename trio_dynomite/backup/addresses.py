@@ -5,13 +5,14 @@ from pathlib import Path
 
 from trio_dynomite.backup.destination import Destination, Directory
 from trio_dynomite.backup.manifest import SUFFIX
+from trio_dynomite.backup.patience import Say
 from trio_dynomite.config.backup import BUCKET, destination
 from trio_dynomite.config.checks import install_command
 from trio_dynomite.errors import BackupError
 from trio_dynomite.storage.backup_names import time_in
 
 
-def opened(address: str) -> Destination:
+def opened(address: str, say: Say = lambda waiting: None) -> Destination:
     """Return the destination at a path or a URL. Raises BackupError."""
     try:
         address = destination(address)
@@ -23,7 +24,7 @@ def opened(address: str) -> Destination:
         from trio_dynomite.backup.bucket import Bucket
     except ImportError:
         raise BackupError(f"backups in S3 need the package boto3: {install_command('boto3')}") from None
-    return Bucket(address)
+    return Bucket(address, say)
 
 
 def absolute(address: str) -> str:

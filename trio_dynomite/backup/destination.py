@@ -11,6 +11,9 @@ from attrs import frozen
 from trio_dynomite.errors import BackupError
 from trio_dynomite.storage.files import write_whole
 
+WAITS = "waits up to"
+"""Begins the text on a request that is repeated (`patience.py`)."""
+
 
 class Listed(NamedTuple):
     """An object."""
@@ -18,6 +21,16 @@ class Listed(NamedTuple):
     size: int
     written_s: float
     """By the destination's clock."""
+    is_archived: bool = False
+    """It cannot be read unless an operator has it retrieved."""
+
+
+class UnavailableError(BackupError):
+    """The destination has failed in a way that may pass. That says nothing of the object."""
+
+
+class ArchivedError(BackupError):
+    """The object exists, but is archived."""
 
 
 class Destination(Protocol):

@@ -3,10 +3,11 @@
 import re
 from collections.abc import Collection, Mapping
 
-from trio_dynomite.backup.catalog import Catalog, before_loss, catalog, listed
+from trio_dynomite.backup.catalog import Catalog, catalog, listed
 from trio_dynomite.backup.destination import Destination, Listed
 from trio_dynomite.backup.manifest import PARTS, SUFFIX, Manifest
 from trio_dynomite.errors import BackupError
+from trio_dynomite.storage.backup_names import outdated
 
 _STRAY_S = 86400.0
 """A chunk of no manifest stays for so long, since its backup may be under way."""
@@ -32,10 +33,8 @@ def needless(
 ) -> list[str]:
     """Return the objects to delete, manifests first."""
     backups = {name: one for name, one in found.items() if isinstance(one, Manifest)}
-    older = [name for name, one in backups.items() if one.cluster_id in ids and name != newest.name]
-    gone = [] if keep is None else older[: max(len(older) + 1 - keep, 0)]
-    if spared := before_loss([backups[name] for name in older], newest):
-        gone = [name for name in gone if name != spared.name]
+    older = {name: one.keys for name, one in backups.items() if one.cluster_id in ids and name != newest.name}
+    gone = [] if keep is None else outdated(older | {newest.name: newest.keys}, keep)
     manifests = [name + SUFFIX for name in gone]
     if len(backups) < len(found):  # a newer version may read that manifest, and need its chunks
         return manifests

@@ -17,7 +17,7 @@ from attrs import define, field
 from msgspec.structs import replace
 
 from trio_dynomite.backup.manifest import MARKER, Part
-from trio_dynomite.backup.uploading import Hashed, Upload
+from trio_dynomite.backup.uploading import Known, Upload
 from trio_dynomite.coordinator.catching_up import CatchUp
 from trio_dynomite.data.databases import commit_log_of
 from trio_dynomite.data.record import COUNTS, VALUE
@@ -52,6 +52,9 @@ class _Job:
     upload: Upload | None = None
     has_ended: bool = False
 
+    def say(self, waiting: str) -> None:
+        self.state.doing = waiting
+
 
 @define(eq=False, repr=False)
 class Sender:
@@ -66,7 +69,7 @@ class Sender:
     rate: int
     _job: _Job | None = None
     _has_job: trio.Event = field(factory=trio.Event)
-    _hashed: Hashed = field(factory=dict)
+    _known: Known = field(factory=Known)
 
     def __attrs_post_init__(self) -> None:
         self.coordinator.broadcasts.listen(SendPart, self.answer)
@@ -134,9 +137,8 @@ class Sender:
         self.turn(lambda: keys.append(self.coordinator.store.key_count(0, SLOTS - 1)))
         await self.make_saver().copy_into(self.folder)
         self._check_ring(job)
-        job.state.doing, job.upload = "", Upload(name, self.rate, self._hashed)
-        files = await job.upload.send(self.folder, job.call.destination)
-        self._hashed = job.upload.hashed
+        job.state.doing, job.upload = "", Upload(name, self.rate, self._known)
+        files = await job.upload.send(self.folder, job.call.destination, job.say)
         spans = union([(one.first, one.last) for one in ring.ranges if name in one.placement.all])
         return Part(node=name, spans=[*spans], keys=sum(keys), files=files)
 

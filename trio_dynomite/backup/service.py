@@ -14,13 +14,15 @@ from attrs import define, field
 
 from trio_dynomite.backup.addresses import absolute, opened
 from trio_dynomite.backup.catalog import catalog
-from trio_dynomite.backup.destination import Destination
+from trio_dynomite.backup.destination import WAITS, Destination
 from trio_dynomite.backup.leading import Lead, ids_of, serving
 from trio_dynomite.backup.manifest import Manifest
 from trio_dynomite.backup.retention import prune
 from trio_dynomite.backup.schedule import Schedule
+from trio_dynomite.backup.unfinished import UnfinishedRestore
 from trio_dynomite.backup.uploading import in_thread
 from trio_dynomite.cluster.links.link import LOST
+from trio_dynomite.config.backup import destination_warning
 from trio_dynomite.errors import BackupError, is_bug, reason_of
 from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.calls import AskBackups, BackupRun, LedBackups, NodeCall, SendPart
@@ -48,6 +50,8 @@ class ClusterBackups:
     """The first is under way."""
     _ended: deque[BackupRun] = field(factory=lambda: deque(maxlen=_RUNS_MAX))
     _is_wanted: trio.Event = field(factory=trio.Event)
+    _awaited: str = ""
+    """What its own request to a destination waits for."""
 
     def __attrs_post_init__(self) -> None:
         self.sender.coordinator.broadcasts.listen(AskBackups, self._answer)
@@ -89,6 +93,24 @@ class ClusterBackups:
         """Return why the last backup to the destination of the settings has failed, or ""."""
         return "" if self.schedule is None else self.schedule.failure
 
+    def reasons(self) -> dict[str, Callable[[], str]]:
+        """Return checks for `Troubles.reasons`."""
+        return {
+            "destination_missing": lambda: destination_warning(self.settings.backup) or "",
+            "destination_awaited": self._why_waiting,
+            "restore_unfinished": UnfinishedRestore(self.sender.coordinator).backup,
+        }
+
+    def _why_waiting(self) -> str:
+        doing = self._waiting[0].doing if self._waiting else ""
+        return doing if WAITS in doing else self._awaited
+
+    def _say(self, waiting: str) -> None:
+        """As `patience.Say`. The first run also waits while the schedule reads the destination."""
+        self._awaited = waiting and f"{self.sender.coordinator.node.name} {waiting}"
+        for run in [*self._waiting][:1]:
+            run.doing = self._awaited
+
     def newest_s(self) -> float:
         """As in `Schedule`."""
         return 0.0 if self.schedule is None else self.schedule.newest_s
@@ -123,7 +145,7 @@ class ClusterBackups:
         if time.time() < schedule.look_s:
             return
         try:  # another leader may have made one
-            found = await in_thread(lambda: catalog(opened(address)))
+            found = await in_thread(lambda: catalog(opened(address, self._say)))
         except Exception as why:
             self.log("cluster_backup.failed", reason=reason_of(why))
             schedule.failed(reason_of(why), time.time())
@@ -138,7 +160,7 @@ class ClusterBackups:
     async def _make(self, run: BackupRun) -> None:
         began_s, is_own, run.doing = trio.current_time(), self._is_own(run), "begins"
         try:
-            destination = await in_thread(opened, run.destination)
+            destination = await in_thread(opened, run.destination, self._say)
             run.destination = str(destination)
             lead = Lead(self.sender.coordinator, self.settings.cluster.name, self.ask, destination, run)
             made = await lead.make()

@@ -12,6 +12,7 @@ from trio_dynomite.backup import catalog
 from trio_dynomite.backup.addresses import opened
 from trio_dynomite.backup.destination import Destination
 from trio_dynomite.backup.manifest import PARTS, Chunk
+from trio_dynomite.backup.patience import Say
 
 CHUNK_BYTES = 8 << 20
 _T = TypeVar("_T")
@@ -25,42 +26,60 @@ async def in_thread(work: Callable[..., _T], *arguments: object) -> _T:
 
 
 @define(eq=False)
+class Known:
+    """What a node remembers of its earlier parts, including those that have failed."""
+
+    hashed: Hashed = field(factory=dict)
+    """Of its last complete part."""
+    sent: set[Chunk] = field(factory=set)
+    since: tuple[str, float] = ("", 0.0)
+    """The destination of `sent`, and the time of the last manifest before them."""
+
+
+@define(eq=False)
 class Upload:
     """The files of one part."""
 
     node: str
     rate: int
     """Bytes a second that are read."""
-    hashed: Hashed
-    """Of the node's last part. Afterwards, of this one."""
+    known: Known
     total: int = 0
     done: int = 0
     sent: int = 0
     """The bytes that the destination has lacked."""
     _present: set[Chunk] = field(factory=set)
 
-    async def send(self, folder: Path, address: str) -> dict[str, list[Chunk]]:
+    async def send(self, folder: Path, address: str, say: Say) -> dict[str, list[Chunk]]:
         """Send the files of a folder, and return their chunks. Raises BackupError and OSError."""
-        destination, former = await in_thread(opened, address), self.hashed
-        self._present, self.hashed = await in_thread(self._found_at, destination), {}
+        destination = await in_thread(opened, address, say)
+        self._present = await in_thread(self._found_at, destination)
+        hashed: Hashed = {}
         files = await in_thread(_files_in, folder)
         self.total = sum([size for _, _, size, _ in files])
         for file in files:
             name, _, size, _ = file
-            if (chunks := former.get(file)) is not None and self._present.issuperset(chunks):
+            if (chunks := self.known.hashed.get(file)) is not None and self._present.issuperset(chunks):
                 self.done += size
             else:
                 chunks = [
                     await self._send(destination, folder / name, at) for at in range(0, size, CHUNK_BYTES)
                 ]
-            self.hashed[file] = chunks
-        return {file[0]: chunks for file, chunks in self.hashed.items()}
+            hashed[file] = chunks
+        self.known.hashed = hashed
+        return {file[0]: chunks for file, chunks in hashed.items()}
 
     def _found_at(self, destination: Destination) -> set[Chunk]:
-        """Something may have overwritten a chunk that is newer than all manifests, so it is sent again."""
+        """Something may have overwritten a chunk that is newer than all manifests. So it is sent again,
+        unless this node has written it for a backup that has failed."""
         until_s = max([one.written_s for one in catalog.listed(destination).values()], default=0.0)
+        if self.known.since != (since := (str(destination), until_s)):
+            self.known.since, self.known.sent = since, set()
         objects = destination.listed(f"{PARTS}/{self.node}").items()
-        return {Chunk(name.rpartition("/")[2], one.size) for name, one in objects if one.written_s <= until_s}
+        found = {
+            Chunk(name.rpartition("/")[2], one.size): one for name, one in objects if not one.is_archived
+        }
+        return {chunk for chunk, one in found.items() if one.written_s <= until_s or chunk in self.known.sent}
 
     async def _send(self, destination: Destination, path: Path, at: int) -> Chunk:
         def send() -> Chunk:
@@ -69,6 +88,7 @@ class Upload:
                 chunk = Chunk.of(data := file.read(CHUNK_BYTES))
             if chunk not in self._present:
                 destination.put(chunk.name_at(self.node), data)
+                self.known.sent.add(chunk)
                 self.sent += chunk.size
             return chunk
 

@@ -41,8 +41,12 @@ def configured(document: Document) -> str | None:
 def make(options: Namespace, place: AdminPort) -> int:
     """Have the cluster make a backup, and wait for it."""
     from trio_dynomite.backup.addresses import absolute
+    from trio_dynomite.config.backup import destination
 
-    body = {} if options.to is None else {"to": absolute(options.to)}
+    try:
+        body = {} if options.to is None else {"to": absolute(destination(options.to))}
+    except ValueError as why:
+        raise RefusedError(f"the destination {why}", MISUSE) from None
     run = _watch(options, place, fetch(place, PATH, body, token(options)))
     if run["failure"]:
         raise RefusedError(words.clean(f"The backup has failed: {run['failure']}"))
@@ -70,7 +74,9 @@ def _lacks(datacenters: list[str]) -> str:
 
 def _watch(options: Namespace, place: AdminPort, begun: Document) -> dict[str, Any]:
     """Return the run when it has ended."""
-    leader, answered_s = begun["leader"], time.monotonic()
+    from trio_dynomite.backup.destination import WAITS
+
+    leader, answered_s, said = begun["leader"], time.monotonic(), ""
     asked = targets(options)
     asked = asked._replace(places=sorted(asked.places, key=lambda one: one.name != place.name))
     with Progress(
@@ -89,7 +95,8 @@ def _watch(options: Namespace, place: AdminPort, begun: Document) -> dict[str, A
             if run["name"] or run["failure"]:
                 return dict(run)
             answered_s, sizes = time.monotonic(), map(words.size, (run["done_bytes"], run["bytes"]))
-            progress.say(words.clean(run["doing"]) or " of ".join(sizes), logged_every_s=_LOG_S)
+            is_urgent, said = WAITS in run["doing"] and run["doing"] != said, run["doing"]
+            progress.say(words.clean(said) or " of ".join(sizes), logged_every_s=0 if is_urgent else _LOG_S)
     raise RefusedError(f"The backup has probably failed: {leader} has led it, and has stopped. Try again.")
 
 
@@ -121,9 +128,10 @@ def _destination(options: Namespace) -> str:
 def _rows(options: Namespace, address: str) -> list[Document]:
     from trio_dynomite.backup import catalog
     from trio_dynomite.backup.addresses import opened, split
+    from trio_dynomite.cli.migration.outcome import say_waiting
 
     address, name = split(address)
-    found = catalog.catalog(destination := opened(address))
+    found = catalog.catalog(destination := opened(address, say_waiting))
     if name or (not found and (options.verify or options.to)):
         found = {name: catalog.chosen(found, name, str(destination))}
     chunks = {at: one for its in found.values() if not isinstance(its, str) for at, one in its.chunks.items()}

@@ -1,7 +1,7 @@
 """`[backup]`: backups of the whole cluster."""
 
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from typing import Annotated
 
 from attrs import frozen
@@ -18,7 +18,7 @@ def destination(value: object) -> str:
     address = kinds.text(value)
     if re.fullmatch(rf"{BUCKET}[\w.-]+(/[^?#]*)?", address):
         return address.rstrip("/")
-    if not address or "\0" in address or re.match(r"\w+:/", address):
+    if not address or "\0" in address or re.match(r"\w+:/|s3:", address):
         shown = quoted_value(re.sub(r"//.*@", "//…@", address))
         raise ValueError(f"must be a directory, or a URL such as {BUCKET}BUCKET/FOLDER, not {shown}")
     return address
@@ -43,7 +43,8 @@ class Backup:
     """Bytes a second that one node sends."""
 
 
-def check_backup(backup: Backup) -> Iterator[tuple[tuple[str, ...], str]]:
-    """Check that a schedule has a destination."""
+def destination_warning(backup: Backup) -> str | None:
+    """Return a warning if the schedule has no destination, as `init` leaves it until one is chosen."""
     if backup.every and backup.destination is None:
-        yield ("backup", "every"), "needs backup.destination"
+        return "backup.every has no effect without backup.destination"
+    return None

@@ -1,5 +1,6 @@
 """`load`: read, override, structure, check; then settings, or every mistake at once."""
 
+import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any, cast
@@ -9,7 +10,6 @@ import attrs
 from trio_dynomite.config import checks, ports, processes, secrets, sources
 from trio_dynomite.config.addresses import is_loopback
 from trio_dynomite.config.admin import check_admin
-from trio_dynomite.config.backup import check_backup
 from trio_dynomite.config.kinds import MEMORY, Text
 from trio_dynomite.config.nodes import NodeSettings
 from trio_dynomite.config.rocksdb import RocksDB
@@ -92,10 +92,10 @@ def _drop_unused_snapshots(tree: dict[str, Any], remark: Callable[[str], object]
 def _resolve_data(tree: dict[str, Any], folder: Path) -> None:
     """The cluster of a checkout has the same data from every directory."""
     paths = (("storage", "path", Storage().path), ("rocksdb", "backup_path", RocksDB().backup_path))
-    for section, name, default in (*paths, ("hints", "path", None)):
+    for section, name, default in (*paths, ("hints", "path", None), ("backup", "destination", None)):
         table = tree.setdefault(section, {})
         given = table.get(name, default) if isinstance(table, dict) else None
-        if isinstance(given, str) and not isinstance(given, Text):
+        if isinstance(given, str) and not isinstance(given, Text) and not re.match(r"\w+:", given):
             table[name] = str(folder / given)
 
 
@@ -149,7 +149,6 @@ _CHECKS: tuple[tuple[Callable[..., Iterable[Problem]], tuple[str, ...]], ...] = 
     (checks.check_storage, ("storage", "nodes")),
     (checks.check_rocksdb, ("rocksdb",)),
     (checks.check_backups, ("rocksdb", "storage", "redis", "nodes")),
-    (check_backup, ("backup",)),
     (checks.check_memory, ("storage", "limits", "nodes")),
     (checks.check_repair, ("repair", "storage", "nodes")),
     (checks.check_servers, ("storage", "redis", "memcached", "nodes")),

@@ -5,13 +5,13 @@ wiped must not replace them by empty ones. A file in each backup has the ids of 
 (`cluster/identity.py`), and a backup continues those with which it shares one.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 from trio_dynomite.storage.files import write_whole
 
-_IDS, _ID = "ids", b"%016x"
+_KEYS, _IDS, _ID = "keys", "ids", b"%016x"
 _FORMAT = "%Y%m%dT%H%M%S.%fZ"
 _EPOCH, _MS = datetime.fromtimestamp(0, UTC), timedelta(milliseconds=1)
 
@@ -34,6 +34,35 @@ def write_ids(backup: Path, ids: Iterable[int]) -> None:
     write_whole(backup / _IDS, [_ID % one + b"\n" for one in sorted(ids)])
 
 
+def write_keys(backup: Path, keys: int) -> None:
+    """Note about how many keys a backup has. Raises OSError."""
+    write_whole(backup / _KEYS, [b"%d\n" % keys])
+
+
+def keys_in(backup: Path) -> int:
+    """Return about how many keys a backup has; 1 if it does not say, as those of older versions."""
+    try:
+        return int((backup / _KEYS).read_bytes())
+    except (OSError, ValueError):
+        return 1
+
+
+def before_loss(keys: Mapping[str, int], newest: int) -> str | None:
+    """Return the backup with the most keys if the newest has lost more than half of them, as by FLUSHALL."""
+    largest = max(keys, key=lambda name: (keys[name], name), default=None)
+    return largest if largest is not None and keys[largest] > 2 * newest else None
+
+
+def outdated(keys: Mapping[str, int], kept: int) -> list[str]:
+    """Return the backups to delete, given the keys of each, the oldest first.
+
+    An empty backup replaces only empty ones, and none replaces the last from before a loss."""
+    names = [*keys]
+    filled = [name for name in names if keys[name]]
+    staying = {*names[-kept:], *filled[-kept:], before_loss(keys, keys[names[-1]])}
+    return [name for name in names if name not in staying]
+
+
 def _read_ids(backup: Path) -> set[bytes]:
     try:
         return set((backup / _IDS).read_bytes().split())
@@ -49,10 +78,12 @@ def series_in(folder: Path) -> list[Path]:
 
 
 def why_no_newest(folder: Path) -> str | None:
-    """Why the newest backup may not be the wanted one; None if it continues all others."""
+    """Why the newest backup may not be the wanted one; None if it continues all others, and is not empty."""
     series = series_in(folder)
     if others := [path for path in backups_in(folder) if path not in series]:
         return f"{series[-1]} does not continue {others[-1]}: the node has started with other or no data"
+    if (filled := [path for path in series if keys_in(path)]) and filled[-1] != series[-1]:
+        return f"{series[-1]} has no keys, but {filled[-1]} has"
     return None
 
 

@@ -1,5 +1,7 @@
 """Which backup is restored, which are deleted, when one is due, and which manifests are refused."""
 
+import re
+
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -68,13 +70,44 @@ def test_retention_keeps_shared_chunks_and_the_backups_of_other_clusters():
     assert needless(backups | {name(5): "unreadable"}, {}, newest, ["a"], 2, 0) == [f"{name(2)}.json"]
 
 
-@pytest.mark.parametrize(("keys", "gone"), [(0, [1, 3]), (49, [1, 3]), (50, [1, 2, 3])])
+@pytest.mark.parametrize(("keys", "gone"), [(0, [1]), (49, [1, 3]), (50, [1, 2, 3])])
 def test_the_largest_backup_stays_while_the_cluster_lacks_half_of_its_keys(keys, gone):
     backups = found(
         backup(1, keys=100), backup(2, keys=100), backup(3, keys=30), newest := backup(4, keys=keys)
     )
 
     assert needless(backups, {}, newest, ["a"], 1, 0) == [f"{name(day)}.json" for day in gone]
+
+
+def test_empty_backups_replace_only_empty_ones():
+    backups = found(*[backup(day, keys=keys) for day, keys in enumerate([9, 8, 7, 0, 0, 0, 9], 1)])
+
+    gone = needless(backups, {}, backups[name(7)], ["a"], 3, 0)
+
+    assert gone == [f"{name(day)}.json" for day in (1, 4)]
+
+
+@pytest.mark.parametrize(
+    ("ids", "cluster", "result"),
+    [
+        ("ab", catalog.Restored("shop", "a", has_keys=True), f"^{name(1)}$"),
+        ("bb", catalog.Restored("shop", "a"), f"^{name(2)}$"),  # a new cluster after a disaster
+        ("bb", catalog.Restored("other", "a", has_keys=True), f"^{name(2)}$"),
+        ("bb", catalog.Restored("shop", "a", has_keys=True), f"also named shop.*--from d/{name(2)}"),
+        ("bc", catalog.Restored("shop", "a"), f"several other clusters.*{name(1)} .id b., {name(2)} .id c"),
+        ("", catalog.Restored("shop", "a", has_keys=True), "no backup has keys"),
+    ],
+)
+def test_the_backup_of_a_namesake_is_taken_only_by_name_or_by_an_empty_cluster(ids, cluster, result):
+    backups = found(*[backup(day, cluster_id=one) for day, one in enumerate(ids, 1)], backup(3, keys=0))
+
+    try:
+        outcome = catalog.chosen(backups, "", "d", cluster).name
+    except BackupError as why:
+        outcome = str(why)
+
+    assert re.search(result, outcome)
+    assert [catalog.chosen(backups, one, "d", cluster).name for one in backups] == [*backups]
 
 
 def test_a_backup_from_after_a_loss_of_keys_is_restored_only_by_name():
@@ -123,7 +156,9 @@ def test_a_manifest_names_no_file_outside_its_folder(file):
         manifest.decode(manifest.encode(backup(1, "x", file=file)), "m")
 
 
-@pytest.mark.parametrize("address", ["", "gs://bucket", "s3://", "s3:/bucket", "s3://key:secret@bucket/a"])
+@pytest.mark.parametrize(
+    "address", ["", "gs://bucket", "s3://", "s3:/bucket", "s3:b", "s3://key:secret@bucket/a"]
+)
 def test_a_wrong_destination_is_refused_without_its_password(address):
     with pytest.raises(ValueError, match="must be a") as refusal:
         destination(address)

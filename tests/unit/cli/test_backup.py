@@ -2,6 +2,7 @@
 
 import json
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
@@ -47,6 +48,7 @@ def test_backup_prints_the_location_of_each_nodes_backup(
         code, output, _ = typed("backup", str(file), "--node", "n0", "--user", "me", "--json")
         assert (code, len(json.loads(output)["backups"])) == (0, 1)
         assert typed("backup", str(file), "--node", "n7")[0] == 2
+        assert typed("backup", str(file), "--to", "s3:/bucket/x")[0] == 2
     assert logins == {Login(None, "secret"), Login("me", None)}
 
 
@@ -92,3 +94,14 @@ def test_backup_logs_in_at_the_tls_port(
         (tmp_path / "cluster.toml").write_text(f"{secrets}\n{toml(admin.port)}\nclient_tls_port = 7")
         assert typed("backup", str(tmp_path / "cluster.toml"))[0] == 0
     assert used == [(7, True, "secret")]
+
+
+def test_import_of_a_missing_folder_says_so(
+    typed: Typed, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr("trio.open_tcp_stream", Mock(side_effect=OSError("Name or service not known")))
+
+    code, _, errors = typed("import", "backups", "127.0.0.1:1")
+
+    assert (code, "backups: no such file or directory" in errors) == (2, True)

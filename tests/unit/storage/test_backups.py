@@ -12,7 +12,7 @@ import trio
 from rocksdict import Checkpoint
 
 from trio_dynomite.errors import UnreadableError
-from trio_dynomite.storage.backup_names import backups_in, why_no_newest
+from trio_dynomite.storage.backup_names import backups_in, keys_in, why_no_newest
 from trio_dynomite.storage.rocksdb.backups import Backups
 from trio_dynomite.storage.rocksdb.store import open_store
 
@@ -99,6 +99,20 @@ async def test_backup_of_a_node_with_incomplete_data_keeps_the_older_backups(
     await backups.make(1)
     store.close()
     assert len(backups_in(folder)) == 2
+
+
+async def test_empty_backups_replace_none_with_keys_and_are_not_taken_silently(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    store, folder = open_store(str(tmp_path / "node"), lambda key: 7, "slots"), tmp_path / "backups"
+    monkeypatch.setattr(type(store), "key_count", Mock(side_effect=[9, 8, 0, 0, 0]))
+    backups = Backups(store=store, folder=folder, kept=2, turn=print, log=Mock())
+    for _ in range(5):
+        await backups.take()
+    store.close()
+
+    assert [*map(keys_in, backups_in(folder))] == [9, 8, 0, 0]
+    assert f"has no keys, but {backups_in(folder)[1]} has" in str(why_no_newest(folder))
 
 
 @pytest.mark.parametrize(("ids", "stays"), [({1}, True), ({1, 0}, False)], ids=["wiped", "upgraded"])

@@ -13,6 +13,7 @@ from functools import cache, partial
 from trio_dynomite.cli.launch import exits
 from trio_dynomite.config import Settings, kinds, load
 from trio_dynomite.config.addresses import is_loopback
+from trio_dynomite.config.backup import destination_warning
 from trio_dynomite.config.checks import durability_warning, homes_warning
 from trio_dynomite.config.file import ConfigFile, file_of_joined
 from trio_dynomite.config.nodes import NodeSettings, listening_address
@@ -40,7 +41,8 @@ def run(options: argparse.Namespace) -> int:
         if getattr(options, "parent_fd", None) is None:  # else the supervisor has printed them
             print("".join([f"{options.file}: {remark}\n" for remark in remarks]), end="", file=sys.stderr)
         if options.command == "check":
-            for warning in filter(None, (durability_warning(settings), homes_warning(settings))):
+            warnings = durability_warning(settings), homes_warning(settings)
+            for warning in filter(None, (*warnings, destination_warning(settings.backup))):
                 print(f"{options.file}: warning: {warning}", file=sys.stderr)
             return check(settings)
         if options.command == "restore":

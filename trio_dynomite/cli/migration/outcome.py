@@ -190,6 +190,12 @@ class Progress:
             self.out.flush()
 
 
+def say_waiting(waiting: str) -> None:
+    """Tell the operator what a request to a destination of backups waits for, as `patience.Say`."""
+    if waiting:
+        sys.stderr.write(f"{_CLEAR if sys.stderr.isatty() else ''}This command {clean(waiting)}\n")
+
+
 def state(done: int, expected: int, since_s: float) -> str:
     """The number of copied keys, the rate, and the remaining time."""
     passed_s = max(time.monotonic() - since_s, 0.001)

@@ -1,4 +1,4 @@
-"""Run `trio-dynomite restore --cluster`: verify a backup, and import its parts one after the other.
+"""Run `trio-dynomite restore --cluster`: check a backup, and import its parts one after the other.
 
 Until the end, a key in the cluster names the backup. So a repetition may find the keys of the first attempt,
 and takes the same backup. That key also keeps the cluster from making backups.
@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import json
 import os
+import shutil
 import signal
 import sys
 import tempfile
@@ -25,7 +26,7 @@ from trio_dynomite.admin import words
 from trio_dynomite.backup import catalog
 from trio_dynomite.backup.addresses import opened, split
 from trio_dynomite.backup.destination import Destination
-from trio_dynomite.backup.manifest import MARKER, Manifest
+from trio_dynomite.backup.manifest import MARKER, SUFFIX, Manifest, Part
 from trio_dynomite.backup.uploading import in_thread
 from trio_dynomite.cli.migration import target
 from trio_dynomite.cli.migration.arguments import is_configuration, target_options
@@ -33,6 +34,7 @@ from trio_dynomite.cli.migration.backups import of_part
 from trio_dynomite.cli.migration.comparison import Sample
 from trio_dynomite.cli.migration.copying import Copy, in_pieces
 from trio_dynomite.cli.migration.entries import Entry, Item
+from trio_dynomite.cli.migration.fitting import Fit
 from trio_dynomite.cli.migration.nursery import open_nursery
 from trio_dynomite.cli.migration.outcome import (
     COMPLETE,
@@ -43,6 +45,7 @@ from trio_dynomite.cli.migration.outcome import (
     Outcome,
     Progress,
     described,
+    say_waiting,
     state,
 )
 from trio_dynomite.cli.migration.server import now_ms
@@ -51,6 +54,7 @@ from trio_dynomite.commands.dump.export import Request
 from trio_dynomite.config import load
 from trio_dynomite.config.checks import install_command
 from trio_dynomite.errors import BackupError, ConfigError, MigrationError
+from trio_dynomite.storage.backup_names import time_in
 from trio_dynomite.storage.files import free_bytes
 from trio_dynomite.wording import counted
 
@@ -58,6 +62,7 @@ _SAMPLE = 1000
 _FLUSH_S = 1.0
 """Other datacenters get a flush a moment later, and their clocks may be behind its timestamp."""
 _AGAIN = "Run the same command to begin again."
+_ANYWAY = "To restore as much as possible, run FLUSHALL, and then this command without --replace"
 _T = TypeVar("_T")
 
 
@@ -89,10 +94,12 @@ class _Restore:
     has_begun: bool = False
     _doing: str = ""
     """The progress, unless keys are being copied."""
+    _fetched: Part | None = None
+    """The part that is in the temporary folder."""
 
     async def run(self) -> Outcome | None:
         """Return None after a signal."""
-        address, name = split(self.options.source or self._configured())
+        address, name = self._source()
         to, outcome = target_options(self.options.file, base_port=self.options.port), None
         async with open_nursery() as nursery, target.opened(to, _say) as cluster:
             copy = Copy(cluster, cluster.put, Sample(_SAMPLE))
@@ -102,9 +109,18 @@ class _Restore:
             )
             self._doing = f"Reading {address}"
             nursery.start_soon(progress.run)
-            outcome = await self._restore(copy, await in_thread(opened, address), name)
+            source = await in_thread(opened, address, say_waiting)
+            with tempfile.TemporaryDirectory(prefix="restore-") as folder:
+                outcome = await self._restore(copy, source, name, Path(folder, "part"))
             nursery.cancel_scope.cancel()
         return outcome
+
+    def _source(self) -> tuple[str, str]:
+        """The destination, and the name of the backup or "". A name alone is what `backup --list` shows."""
+        given = self.options.source
+        if given and time_in(given) is not None and not os.path.exists(given + SUFFIX):
+            return self._configured(), given
+        return split(given or self._configured())
 
     def _configured(self) -> str:
         file = self.options.file
@@ -115,16 +131,19 @@ class _Restore:
             raise MigrationError("there is no source: give it with --from, or set backup.destination")
         return found
 
-    async def _restore(self, copy: Copy, source: Destination, name: str) -> Outcome:
+    async def _restore(self, copy: Copy, source: Destination, name: str, folder: Path) -> Outcome:
         cluster, found = copy.target, await in_thread(catalog.catalog, source)
         await cluster.inspect()
         begun = (await _ask(cluster, "GET", MARKER) or b"").decode(errors="replace")
-        backup = catalog.chosen(found, name or (begun if begun in found else ""), str(source))
+        own = await _restored(cluster)
+        backup = catalog.chosen(found, name or (begun if begun in found else ""), str(source), own)
         self.path, copy.expected = f"{source}/{backup.name}", backup.keys
         _say(words.clean(f"Restoring {self.path}: about {counted(backup.keys, 'key')} of {backup.cluster}"))
+        if backup.cluster == own.name and backup.cluster_id not in own.ids:
+            _say(words.clean(f"Another cluster with the same name has made it (id {backup.cluster_id})."))
         may_have_keys = self.options.replace or begun == backup.name
         await self._refuse_keys(cluster, may_have_keys=may_have_keys)
-        await self._verify(source, backup)
+        await self._check(cluster, source, backup, folder)
         await self._refuse_keys(cluster, may_have_keys=may_have_keys)
         self.has_begun = True
         if self.options.replace:
@@ -134,7 +153,7 @@ class _Restore:
             await trio.sleep(_FLUSH_S)
         await _ask(cluster, "SET", MARKER, backup.name)
         copy.began_s = time.monotonic()
-        await copy.run(self._pieces(source, backup))
+        await copy.run(self._pieces(source, backup, folder))
         await _ask(cluster, "DEL", MARKER)
         return await copy.compare(None, None)
 
@@ -144,36 +163,63 @@ class _Restore:
                 f"the cluster at {cluster.name} has keys. To delete all its keys and functions, add --replace"
             )
 
-    async def _verify(self, source: Destination, backup: Manifest) -> None:
-        chunks, done, faults = backup.chunks, 0, list[str]()
-        total = words.size(backup.size)
-        async for name, fault in _in_threads(catalog.verified(source, chunks)):
-            done += chunks[name].size
-            self._doing = f"Verifying: {words.size(done)} of {total}"
-            faults += filter(None, [fault])
-        if faults:
-            raise BackupError(f"The backup cannot be restored: {catalog.summary(faults)}")
+    async def _check(
+        self, cluster: target.Target, source: Destination, backup: Manifest, folder: Path
+    ) -> None:
+        """Open all parts. Before keys are deleted, also read every key, and see whether it fits."""
         _check_readable(backup)
+        (probe,) = await cluster.execute(0, [("RESTORE", MARKER, 0, "")])  # no payload, so it changes nothing
+        if str(probe).startswith("NOPERM"):
+            raise MigrationError(f"{cluster.name} has refused RESTORE: {probe}")
+        fit = Fit([*cluster.nodes.values()], {*cluster.databases}, cluster.longest)
+        for part in reversed(backup.parts):  # the first stays, so it is fetched only once
+            await self._fetch(source, part, folder)
+            self._doing = f"Checking the part of {part.node}"
+            with of_part(folder, part.spans, backup.commit_logs, now_ms()) as items:
+                async for piece in in_pieces(items if self.options.replace else ()):
+                    if why := fit.add(piece):
+                        raise MigrationError(words.clean(f"The backup does not fit, for {why}. {_ANYWAY}"))
+        if why := fit.why_no_room():
+            raise MigrationError(f"The backup does not fit, since {why}. {_ANYWAY}")
+        if len(backup.parts) > 1 and backup.name not in await in_thread(catalog.listed, source):
+            raise BackupError(f"{self.path} was deleted meanwhile, perhaps by a newer backup")
 
-    async def _pieces(self, source: Destination, backup: Manifest) -> AsyncIterator[Sequence[Item]]:
+    async def _fetch(self, source: Destination, part: Part, folder: Path) -> None:
+        if self._fetched is not part:
+            await in_thread(shutil.rmtree, folder, True)
+            await in_thread(folder.mkdir)
+            done, total = 0, words.size(_size_of(part))
+            async for size in _in_threads(catalog.download(source, part, folder)):
+                done += size
+                self._doing = f"Fetching the part of {part.node}: {words.size(done)} of {total}"
+        self._fetched, self._doing = part, ""
+
+    async def _pieces(
+        self, source: Destination, backup: Manifest, folder: Path
+    ) -> AsyncIterator[Sequence[Item]]:
         for part in backup.parts:
-            with tempfile.TemporaryDirectory(prefix="restore-") as folder:
-                done = 0
-                async for size in _in_threads(catalog.download(source, part, Path(folder))):
-                    done += size
-                    self._doing = f"Fetching the part of {part.node}: {words.size(done)}"
-                self._doing = ""
-                is_first = part is backup.parts[0]  # each part has all functions
-                with of_part(Path(folder), part.spans, backup.commit_logs, now_ms()) as items:
-                    async for piece in in_pieces(one for one in items if is_first or isinstance(one, Entry)):
-                        yield piece
+            await self._fetch(source, part, folder)
+            is_first = part is backup.parts[0]  # each part has all functions
+            with of_part(folder, part.spans, backup.commit_logs, now_ms()) as items:
+                async for piece in in_pieces(one for one in items if is_first or isinstance(one, Entry)):
+                    yield piece
+
+
+async def _restored(cluster: target.Target) -> catalog.Restored:
+    names = [facts.get("cluster_name", "") for facts in cluster.nodes.values()]
+    ids = {cluster.ids.cluster, *cluster.ids.data}
+    return catalog.Restored(max(names, default=""), ids, bool(await cluster.used_databases()))
+
+
+def _size_of(part: Part) -> int:
+    return sum([chunk.size for _, chunk in part.chunks()])
 
 
 def _check_readable(backup: Manifest) -> None:
-    """Raise MigrationError if a part would fail only after the flush, or after other parts."""
+    """Raise MigrationError if this machine cannot read a part."""
     if any(["CURRENT" in part.files for part in backup.parts]) and find_spec("rocksdict") is None:
         raise MigrationError(f"this backup needs the package rocksdict: {install_command('rocksdict')}")
-    needed = max([sum([chunk.size for _, chunk in part.chunks()]) for part in backup.parts])
+    needed = max(map(_size_of, backup.parts))
     if (free := free_bytes(Path(tempfile.gettempdir()))) < needed:
         raise MigrationError(
             f"a part needs {words.size(needed)} in {tempfile.gettempdir()}, which has {words.size(free)}."

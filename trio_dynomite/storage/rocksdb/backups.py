@@ -29,7 +29,17 @@ from attrs import define
 from rocksdict import Checkpoint
 
 from trio_dynomite.errors import UnreadableError
-from trio_dynomite.storage.backup_names import backups_in, next_backup, series_in, time_in, write_ids
+from trio_dynomite.storage.backup_names import (
+    backups_in,
+    keys_in,
+    next_backup,
+    outdated,
+    series_in,
+    time_in,
+    write_ids,
+    write_keys,
+)
+from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.files import sync_folder
 from trio_dynomite.storage.last_run import write_last_run
 from trio_dynomite.storage.rocksdb.disk import Disk
@@ -37,6 +47,7 @@ from trio_dynomite.storage.rocksdb.opening import Tuning, open_database
 from trio_dynomite.storage.rocksdb.store import FORMAT, ORIGIN, RocksStore
 from trio_dynomite.storage.saving import Saver
 from trio_dynomite.storage.start import BEHIND
+from trio_dynomite.storage.store import Store
 from trio_dynomite.topology import partitioner
 
 _UNFINISHED = ".tmp"
@@ -74,6 +85,7 @@ class Series(Saver):
     """The backups of one node: when they are due, and which are kept."""
 
     what: ClassVar[str] = "backup"
+    store: Store
     folder: Path
     kept: int
     max_age_s: float = 0.0
@@ -82,6 +94,8 @@ class Series(Saver):
     """Whether the node has all its data. Until then, its backups must not replace better ones."""
     ids: Callable[[], Iterable[int]] = lambda: (0,)
     """As `Identity.ids`."""
+    _keys: int = 1
+    """The number of keys when the last backup began."""
 
     def __attrs_post_init__(self) -> None:
         for path in backups_in(self.folder)[-1:]:
@@ -110,6 +124,11 @@ class Series(Saver):
         while not self.is_due(time.time_ns() // 1_000_000):
             await trio.sleep(_LOOK_S)
 
+    async def take(self) -> None:
+        """As in `Saver`."""
+        self._keys = self.store.key_count(0, SLOTS - 1)
+        await super().take()
+
     def next_path(self, time_ms: int) -> Path:
         """Return the path of a new backup, and remove what is left of interrupted ones."""
         self.folder.mkdir(parents=True, exist_ok=True)
@@ -120,9 +139,11 @@ class Series(Saver):
         """Move a complete database to `path`, and remove the oldest backups."""
         write_last_run(made, "rocksdb", BEHIND)
         write_ids(made, ids)
+        write_keys(made, self._keys)
         _move(made, path)
-        for old in series_in(self.folder)[: -self.kept] if self.is_complete() else ():
-            shutil.rmtree(old)
+        series = {old.name: keys_in(old) for old in series_in(self.folder)}
+        for name in outdated(series, self.kept) if self.is_complete() else ():
+            shutil.rmtree(self.folder / name)
 
 
 @define(eq=False, kw_only=True)

@@ -27,7 +27,6 @@ from trio_dynomite.storage.rocksdb.backups import Series, unfinished
 from trio_dynomite.storage.rocksdb.opening import Tuning
 from trio_dynomite.storage.rocksdb.store import RocksStore, open_store
 from trio_dynomite.storage.saving import read_in_turn
-from trio_dynomite.storage.store import Store
 
 _FOR_WRITING = Tuning(cache=32 << 20, write_buffer=8 << 20, open_files=64)
 _RECORDS_A_STEP, _SLOTS_A_STEP = 100, 256
@@ -41,7 +40,6 @@ Copy = tuple[int, int, int, list[tuple[bytes, Any]]]
 class Copies(Series):
     """Makes the backups of a store on a server."""
 
-    store: Store
     partitioner: str
     ring: Callable[[], object]
     """Returns the present ring. After a change, the node may delete slots that a backup claims to have."""

@@ -444,6 +444,7 @@ class RocksStore(Store):
         own = {
             "rocksdb_records_bytes": self._book.cache.used + self.disk.cells_bytes,
             "rocksdb_records_fetched": self.fetcher.fetched,
+            "rocksdb_room_bytes": max(0, self.room() - self.reserve),
             "rocksdb_deferred_bytes": self.disk.deferred.used,
         }
         return {**self.syncs.figures(self.disk.commits), **figures(self.disk), **own}

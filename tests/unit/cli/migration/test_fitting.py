@@ -1,0 +1,50 @@
+"""What is known not to fit into a cluster is found before a restore deletes anything."""
+
+from random import Random
+
+import pytest
+
+from tests.unit.cli.migration.test_large import made
+from trio_dynomite.cli.migration.entries import Entry
+from trio_dynomite.cli.migration.fitting import Fit
+
+NOISE, ZEROS = Random(1).randbytes(100_000), bytes(100_000)
+
+
+def node(name: str, **more: object) -> dict[str, str]:
+    """Its first letter is its rack."""
+    return {
+        "node": name,
+        "datacenter": "dc1",
+        "rack": name[0],
+        **{key: str(one) for key, one in more.items()},
+    }
+
+
+@pytest.mark.parametrize(
+    ("nodes", "value", "why"),
+    [
+        ([node("a1", maxmemory=0)], NOISE, ""),
+        ([node("a1", maxmemory=60_000), node("b1", maxmemory=60_000)], NOISE, "raise limits.max_memory"),
+        ([node("a1", maxmemory=60_000), node("a2", maxmemory=60_000)], NOISE, ""),
+        ([node("a1", maxmemory=60_000, peer_a2="state=NORMAL,datacenter=dc1,rack=a")], NOISE, ""),
+        ([node("a1", storage_server_maxmemory=60_000)], NOISE, "give the storage servers more"),
+        ([node("a1", rocksdb_room_bytes=60_000)], NOISE, "of disk"),
+        ([node("a1", rocksdb_room_bytes=60_000)], ZEROS, ""),
+        ([node("a1", rocksdb_room_bytes=60_000, rocksdb_tables_bytes=60_000)], NOISE, ""),
+    ],
+    ids=range(8),
+)
+def test_keys_must_have_room_in_a_rack(nodes: list[dict[str, str]], value: bytes, why: str) -> None:
+    fit = Fit(nodes, [0], 1 << 20)
+
+    assert fit.add([made([["SET", "k", value]])]) == ""
+    assert (why in fit.why_no_room(), bool(fit.why_no_room())) == (True, bool(why))
+
+
+def test_a_key_that_the_cluster_would_refuse_is_named() -> None:
+    fit = Fit([node("a1", storage_engine="memcached")], [0], 1000)
+
+    assert "database 1: the cluster does not have" in fit.add([Entry(1, b"k", b"\0")])
+    assert "limits.bulk" in fit.add([made([["SET", "k", NOISE]])])
+    assert "strings" in fit.add([made([["SADD", "k", 1]])])
