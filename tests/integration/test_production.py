@@ -40,6 +40,7 @@ def test_three_machines_keep_a_write_through_a_stop_of_all(tmp_path: Path, hold_
     port = hold_ports(30)[0]
     changes = {f"10.0.0.{at}": host for at, host in enumerate(HOSTS, 1)} | {
         "scp": "cp",
+        "/var/backups/trio-dynomite": str(tmp_path / "shared"),
         "7102": f"{port + 2}",
     }
     changes |= {"10.0.0.1:7100": f"{HOSTS[0]}:{port}", "10.0.0.2:7100": f"{HOSTS[1]}:{port + 10}"}

@@ -17,6 +17,9 @@ def here(setup: Setup, path: Path) -> Iterator[str]:
     if setup.purpose != CACHE and find_spec("rocksdict") is None:
         yield "RocksDB is not installed. Install it first:"
         yield f"  {install_command('rocksdict')}"
+    if _has_bucket(setup) and find_spec("boto3") is None:
+        yield "Backups in S3 need boto3. Install it first:"
+        yield f"  {install_command('boto3')}"
     yield "To start:"
     yield from _certificates(setup, path, "  ")
     yield f"  {suggested(Namespace(file=str(path)))}"
@@ -30,12 +33,17 @@ def on_machines(setup: Setup, path: Path) -> Iterator[str]:
 
     file = "" if path.name == "cluster.toml" else f" {shlex.quote(path.name)}"
     names = shlex.join([name for name in (path.name, setup.secret, setup.token, setup.password) if name])
-    install = "pip install ." if setup.purpose == CACHE else 'pip install ".[rocksdb]"'
+    extras = ",".join(["rocksdb"] * (setup.purpose != CACHE) + ["s3"] * _has_bucket(setup))
+    install = f'pip install ".[{extras}]"' if extras else "pip install ."
     steps = [["Install trio-dynomite on each machine, from a checkout into a virtualenv:", f"     {install}"]]
     copy = ["Copy these files into one directory on each machine, and keep them secret:", f"     {names}"]
     if setup.has_tls:
         steps.append(["Make the certificates here:", *_certificates(setup, path, "     ")])
         copy.append("   Add certs/ca.pem, and that node's certs/NODE.pem and certs/NODE.key.")
+    if _has_bucket(setup):
+        steps.append(["Give each machine credentials for the bucket (docs/backups.md)."])
+    elif setup.destination is not None:
+        steps.append(["Mount one shared directory on each machine, at:", f"     {setup.destination}"])
     clients = f"{setup.port} and {implied_shard_port(setup.port)}"
     peers = [f"     {setup.port + 1} (TCP and UDP) for the other nodes"] * (setup.nodes > 1)
     steps += [
@@ -52,6 +60,10 @@ def on_machines(setup: Setup, path: Path) -> Iterator[str]:
     if any(":" not in host and not host.replace(".", "").isdecimal() for host in setup.hosts):
         yield "A node listens at the address of its name. On its own machine, that name must"
         yield "not resolve to a loopback address, such as 127.0.1.1 in /etc/hosts."
+
+
+def _has_bucket(setup: Setup) -> bool:
+    return (setup.destination or "").startswith("s3://")
 
 
 def _certificates(setup: Setup, path: Path, indent: str) -> list[str]:

@@ -33,10 +33,17 @@ path = {path} # relative to the working directory; each node has its own directo
 durability = "always" # sync before the reply; "everysec" is faster, but a power failure can lose a second
 """
 _CLOSING = "close_on_unknown = true # workers survive a lost connection, but may exit on the error UNKNOWN\n"
-_BACKUPS = """\
+_LOCAL_BACKUPS = """\
 backup_every = "1d" # at midnight in UTC; each node keeps its newest two
 backup_path = {path} # lost with the machine; docs/backups.md keeps them elsewhere
 """
+_BACKUP_PATH = "backup_path = {path} # for BGSAVE and backup --node\n"
+_BACKUPS = """
+[backup] # of the whole cluster; docs/backups.md says how to restore one
+{destination} # a directory that all nodes share, or a folder in a bucket
+every = "1d" # at midnight in UTC; the newest seven stay
+"""
+_NO_DESTINATION = '# `status` warns until you set this:\n# destination = "s3://bucket/folder"'
 _TLS = """\
 tls = "all" # encrypt the connections between nodes
 
@@ -60,6 +67,9 @@ class Setup(NamedTuple):
     """With the two before it, the names of files beside the configuration."""
     data: str
     backups: str
+    """With the one before it, directories of each node."""
+    destination: str | None
+    """Of the cluster's backups."""
 
 
 def text(setup: Setup) -> str:
@@ -77,7 +87,12 @@ def text(setup: Setup) -> str:
     on_disk = _ON_DISK.format(path=_quoted(setup.data), closing=_CLOSING if setup.purpose == QUEUE else "")
     parts.append(_IN_MEMORY if setup.purpose == CACHE else on_disk)
     if setup.purpose == DATABASE:
-        parts.append(_BACKUPS.format(path=_quoted(setup.backups)))
+        local = _LOCAL_BACKUPS if setup.destination is None else _BACKUP_PATH
+        parts.append(local.format(path=_quoted(setup.backups)))
+    if setup.destination is not None:
+        parts.append(_BACKUPS.format(destination=f"destination = {_quoted(setup.destination)}"))
+    elif setup.purpose == DATABASE:
+        parts.append(_BACKUPS.format(destination=_NO_DESTINATION))
     if setup.password is not None:
         parts.append(f"\n[access]\nrequirepass = {_file(setup.password)} # the password of clients\n")
     parts.append(f"\n[admin]\ntoken = {_file(setup.token)} # for commands such as drain and backup\n")
@@ -104,15 +119,21 @@ def _quoted(value: str) -> str:
     return json.dumps(value, ensure_ascii=False)
 
 
-def losses(purpose: str, nodes: int, machines: int) -> list[str]:
-    """Return sentences on the acknowledged writes that this setup can lose."""
+def losses(purpose: str, nodes: int, machines: int, *, has_destination: bool) -> list[str]:
+    """Return sentences on the acknowledged writes that this setup can lose.
+
+    `has_destination` says that the user has chosen one, which may be elsewhere."""
+    what = (
+        "All writes since the last backup that you copied elsewhere" if purpose == DATABASE else "Everything"
+    )
+    if has_destination:
+        what = f"All writes since the last backup{' that is kept elsewhere' * (machines == 1)}"
     if purpose == CACHE:
         return [
-            f"Everything, when {'all nodes stop' if nodes > 1 else 'the node stops'}, also gracefully.",
+            f"{what}, when {'all nodes stop' if nodes > 1 else 'the node stops'}, also gracefully.",
             "The least recently used keys, when a node holds 1 GB (limits.max_memory).",
             *["The latest writes of a node that fails or is cut off."] * (nodes > 1),
         ]
-    what = "Everything" if purpose == QUEUE else "All writes since the last backup that you copied elsewhere"
     if machines == 1:
         return [
             "Nothing in a crash or a power failure.",

@@ -22,6 +22,11 @@ SUMMARY = "write a cluster.toml: a demo, or --for a cache, queue or database"
 
 _FILE = "cluster.toml"
 _NODES_MAX = 100
+_NO_DESTINATION = (
+    "Warning: backups have no destination. Each node keeps its own, which are lost with its machine, and"
+    " which `restore --cluster` cannot use to undo a FLUSHALL. Set backup.destination in the file, as"
+    " `init --backup-to` does (docs/backups.md). Until then, `status` warns."
+)
 _HOST_NAME = re.compile(r"(?![\d.]+$)\w[\w-]{0,62}(\.\w[\w-]{0,62})*\.?", re.ASCII)
 """Digits and dots alone are a mistyped address."""
 _REFERENCE = (Path(__file__).parents[1] / "config" / "reference.toml", Path(__file__).parents[2] / _FILE)
@@ -96,6 +101,12 @@ def add_arguments(parser: ArgumentParser) -> None:
         type=int,
         help=f"the first port; ten for each node; default: {FIRST_PORT}, or higher where that is taken",
     )
+    parser.add_argument(
+        "--backup-to",
+        metavar="DESTINATION",
+        type=_destination,
+        help="with --for: back up daily to s3://BUCKET/FOLDER, or to a directory that all nodes share",
+    )
     parser.add_argument("--tls", action="store_true", help="encrypt all connections; needs certificates")
     parser.add_argument("--json", action="store_true", help="print JSON")
 
@@ -104,6 +115,15 @@ def _count(text: str) -> int:
     if not text.isdecimal() or not 1 <= int(text) <= _NODES_MAX:
         raise ArgumentTypeError(f"must be from 1 to {_NODES_MAX}, not {text!r}")
     return int(text)
+
+
+def _destination(text: str) -> str:
+    from trio_dynomite.config.backup import destination
+
+    try:
+        return destination(text)
+    except ValueError as why:
+        raise ArgumentTypeError(str(why)) from None
 
 
 def _hosts(text: str) -> tuple[str, ...]:
@@ -136,8 +156,13 @@ def _host(text: str) -> str:
 
 def run(options: Namespace) -> int:
     """Run the command, and return the exit code."""
-    if options.hosts and options.purpose is None:
-        raise RefusedError("--hosts needs --for cache, --for queue or --for database.", MISUSE)
+    if (options.hosts or options.backup_to) and options.purpose is None:
+        option = "--hosts" if options.hosts else "--backup-to"
+        raise RefusedError(f"{option} needs --for cache, --for queue or --for database.", MISUSE)
+    if options.backup_to and _is_remote(options.hosts) and not options.backup_to.startswith(("/", "s3://")):
+        raise RefusedError(
+            "--backup-to: all machines must share the directory, so give its full path.", MISUSE
+        )
     path = Path(options.file)
     nodes = len(options.hosts) or options.nodes or COPIES
     last = nodes * 10
@@ -201,6 +226,7 @@ def _write_preset(options: Namespace, nodes: int, port: int) -> tuple[dict[str, 
 
     path = Path(options.file)
     own = "" if path.name == _FILE else f"-{path.stem}"  # `data` belongs to the cluster.toml beside it
+    is_local_database = options.purpose == _presets.DATABASE and not options.hosts
     setup = Setup(
         purpose=options.purpose,
         nodes=nodes,
@@ -212,14 +238,17 @@ def _write_preset(options: Namespace, nodes: int, port: int) -> tuple[dict[str, 
         password=f"{path.stem}.password" if options.hosts else None,
         data=f"data{own}",
         backups=f"backups{own}",
+        destination=options.backup_to or (f"cluster-backups{own}" if is_local_database else None),
     )
     files = [path.with_name(name) for name in (setup.secret, setup.token, setup.password) if name]
     kept = [file for file in files if not _keep_or_make(file)]
     with path.open("x", encoding="utf-8") as file:
         file.write(_presets.text(setup))
     is_remote = _is_remote(setup.hosts)
-    losses = _presets.losses(setup.purpose, nodes, machines=nodes if is_remote else 1)
+    machines = nodes if is_remote else 1
+    losses = _presets.losses(setup.purpose, nodes, machines, has_destination=bool(options.backup_to))
     cautions = [*_presets.cautions(setup.purpose, nodes), *_found_before(setup, kept)]
+    cautions += [_NO_DESTINATION] * (setup.purpose == _presets.DATABASE and setup.destination is None)
     where = many(nodes, "machine") if is_remote else f"this machine, from port {port} on"
     lines = [
         f"{path} describes a {setup.purpose} of {many(nodes, 'node')} on {where}.",

@@ -9,6 +9,7 @@ import pytest
 from tests.unit.cli.running import Typed
 from trio_dynomite.cli import _next_steps
 from trio_dynomite.config import load
+from trio_dynomite.config.backup import destination_warning
 from trio_dynomite.config.checks import durability_warning
 from trio_dynomite.model import Level
 
@@ -39,7 +40,7 @@ def test_init_for_queue_and_database_configures_durable_writes(typed: Typed, pur
         ("rack2", 7310),
         ("rack3", 7320),
     ]
-    assert settings.cluster.spreads == bool(settings.rocksdb.backup_every) == (purpose == "database")
+    assert settings.cluster.spreads == bool(settings.backup.every) == (purpose == "database")
     assert "if this machine or its disk is lost" in said
 
 
@@ -67,6 +68,16 @@ def test_init_with_hosts_writes_secrets_and_prints_the_next_steps(typed: Typed) 
         assert part in said
     assert "7101 (TCP and UDP)" in said
     assert '".[rocksdb]"' in said
+    assert "Warning: backups have no destination" in said
+    assert destination_warning(settings.backup)
+
+
+def test_init_with_a_destination_makes_daily_backups_of_the_cluster(typed: Typed) -> None:
+    said = init(typed, "--for", "database", "--hosts", THREE, "--backup-to", "s3://bucket/folder/")
+
+    settings = load("cluster.toml", {})
+    assert (settings.backup.destination, settings.backup.every) == ("s3://bucket/folder", 86400)
+    assert ("Warning" in said, '".[rocksdb,s3]"' in said) == (False, True)
 
 
 @pytest.mark.parametrize(
@@ -101,6 +112,9 @@ def test_init_hosts_accepts_names_and_ipv6_addresses(typed: Typed) -> None:
     ("words", "why"),
     [
         ("--hosts a,b,c", "needs --for"),
+        ("--backup-to /mnt", "needs --for"),
+        ("--for database --backup-to s3:/bucket", "must be a directory, or a URL"),
+        ("--for database --hosts a,b,c --backup-to here", "give its full path"),
         ("--for cache --full", "not allowed with"),
         ("--for cache --hosts a,b,c --nodes 3", "not allowed with"),
         ("--for cache --hosts a,b,A", "given twice"),
