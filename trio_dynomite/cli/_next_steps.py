@@ -35,7 +35,9 @@ def on_machines(setup: Setup, path: Path) -> Iterator[str]:
     names = shlex.join([name for name in (path.name, setup.secret, setup.token, setup.password) if name])
     extras = ",".join(["rocksdb"] * (setup.purpose != CACHE) + ["s3"] * _has_bucket(setup))
     install = f'pip install ".[{extras}]"' if extras else "pip install ."
-    steps = [["Install trio-dynomite on each machine, from a checkout into a virtualenv:", f"     {install}"]]
+    steps = [
+        ["Install a checkout on each machine, into a virtualenv of Python 3.11 to 3.14:", f"     {install}"]
+    ]
     copy = ["Copy these files into one directory on each machine, and keep them secret:", f"     {names}"]
     if setup.has_tls:
         steps.append(["Make the certificates here:", *_certificates(setup, path, "     ")])

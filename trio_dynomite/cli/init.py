@@ -17,6 +17,7 @@ from trio_dynomite.cli._ports import FIRST_PORT, free_base
 from trio_dynomite.cli._presets import COPIES, Setup
 from trio_dynomite.cli._program import suggested, typed
 from trio_dynomite.cli._running import CODES, DONE, FAILED, MISUSE, WIDTH, RefusedError
+from trio_dynomite.storage.files import hand_over
 
 SUMMARY = "write a cluster.toml: a demo, or --for a cache, queue or database"
 
@@ -183,6 +184,7 @@ def run(options: Namespace) -> int:
     }
     try:
         more, said = (_write_preset if options.purpose else _write_demo)(options, nodes, port)
+        hand_over([path], path.parent)
     except OSError as error:
         raise RefusedError(f"{error.filename or path} cannot be written: {error.strerror}", FAILED) from None
     sys.stdout.write(json.dumps(result | more) + "\n" if options.json else said)
@@ -286,6 +288,7 @@ def _note_alone(folder: Path) -> None:
 
     if not folder.exists():
         write_members(folder / MEMBERS, encode_members("demo", folder.name, []))
+        hand_over([folder.parent, folder, folder / MEMBERS], folder.parent, folder.parent.parent)
 
 
 def _keep_or_make(path: Path) -> bool:
@@ -296,6 +299,7 @@ def _keep_or_make(path: Path) -> bool:
         return False
     with open(fd, "w", encoding="ascii") as file:
         file.write(secrets.token_hex(_SECRET_BYTES) + "\n")
+    hand_over([path], path.parent)
     return True
 
 

@@ -1,6 +1,7 @@
 """`init --for` writes a safe setup, and says what it can lose and what to do next."""
 
 import json
+import os
 import sys
 from pathlib import Path
 
@@ -156,3 +157,13 @@ def test_init_prints_the_install_command_if_rocksdb_is_missing(
     assert "pip install" not in init(typed, "--for", "queue", "first.toml")
     monkeypatch.setattr(_next_steps, "find_spec", lambda name: None)
     assert f"{sys.executable} -m pip install rocksdict" in init(typed, "--for", "queue")
+
+
+@pytest.mark.skipif(bool(os.geteuid()), reason="only root can give files away")
+@pytest.mark.parametrize("words", [("--for", "database", "--hosts", THREE), ("--nodes", "1")])
+def test_root_gives_the_files_to_the_owner_of_their_directory(typed: Typed, words: tuple[str, ...]) -> None:
+    os.chown(".", 12, 34)
+
+    init(typed, *words)
+
+    assert {path.stat().st_uid for path in Path().rglob("*")} == {12}
