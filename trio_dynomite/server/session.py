@@ -10,6 +10,7 @@ import re
 from collections import Counter
 from collections.abc import Callable
 from functools import partial
+from itertools import takewhile
 from time import perf_counter
 from typing import TYPE_CHECKING
 
@@ -22,6 +23,7 @@ from trio_dynomite.coordinator.forwarding.pipeline import divide
 from trio_dynomite.coordinator.replication.wait import Unconfirmed
 from trio_dynomite.coordinator.requests.announcements import refusal_after
 from trio_dynomite.coordinator.requests.internal_commands import RUNS_SCRIPTS, uses_of
+from trio_dynomite.coordinator.requests.pipelines import Hindrance, Request, of_many_jobs, run_as_one
 from trio_dynomite.data.databases import MARK, name_of, prefix_of
 from trio_dynomite.data.uses import Uses
 from trio_dynomite.errors import CommandError, ProtocolError, TooMuchInputError, UnreadableError
@@ -30,7 +32,16 @@ from trio_dynomite.protocol import replies
 from trio_dynomite.protocol.foreign import ForeignProtocolError
 from trio_dynomite.protocol.replies import is_failure
 from trio_dynomite.protocol.requests import Limits, RequestReader
-from trio_dynomite.server import current_functions, failures, guards, libraries, peer_users, permission
+from trio_dynomite.server import (
+    current_functions,
+    failures,
+    guards,
+    libraries,
+    peer_users,
+    permission,
+    transaction,
+)
+from trio_dynomite.server.deferred import intercept
 from trio_dynomite.server.lua import for_nodes
 from trio_dynomite.server.modes import (
     GATED,
@@ -44,7 +55,6 @@ from trio_dynomite.server.modes import (
 )
 from trio_dynomite.server.outbox import Place
 from trio_dynomite.server.paced import QUEUE_MAX, TURN_BYTES, Paced
-from trio_dynomite.server.pipelines import Hindrance, run_as_one
 from trio_dynomite.server.pubsub import NONE, Subscriptions
 from trio_dynomite.server.skipping import Skipping
 from trio_dynomite.server.tracking import Tracking
@@ -337,6 +347,28 @@ class Session(Paced):
             # What may not go together now goes one by one.
             goes_together, commands = len(rest) < len(commands), rest
 
+    def for_transaction(self, commands: list[list[bytes]]) -> list[Request]:
+        """As in `pipelines.Client`."""
+        server = self.server
+        if self.modes & ~GATED or server.modes & MONITORED or self.is_late or self.lanes.is_watching:
+            return []
+        if server.homes.concern(self):
+            requests = server.homes.together(self, commands)
+        else:  # at DC_ONE, a write must not depend on a majority
+            may_lock = server.coordinator.router.locks and self.write_level is Level.DC_QUORUM
+            requests = of_many_jobs(commands) if may_lock else []
+        return [] if self is server.functions.late else [*takewhile(self._may_run_now, requests)]
+
+    def _may_run_now(self, request: Request) -> bool:
+        if self.modes & GATED and self.server.gate(self, *request) is not None:
+            return False
+        return bool(self._queue) or self._must_wait_for(request[1]) is None
+
+    def transact(self, requests: list[Request], then: Callable[[bytes], None]) -> bytes | None:
+        """As in `pipelines.Client`."""
+        self.last_command = requests[-1][0].name
+        return intercept(self, partial(transaction.run, self, requests, []), then)
+
     def _run_each(self, commands: list[list[bytes]], goes_together: bool) -> list[list[bytes]]:
         """Run commands; those from the first on that might go to another node together, if that is wanted."""
         out: list[bytes] = []
@@ -371,7 +403,7 @@ class Session(Paced):
                 if last is not None:
                     counts[last.name] = counts.get(last.name, 0) + number - since
                     last = None
-                if (waits_for := self.must_wait_for(args)) is not None:
+                if (waits_for := self._must_wait_for(args)) is not None:
                     self.put_off(len(commands) - number, waits_for)
                     break
                 reply = self.run(args)
@@ -584,7 +616,7 @@ class Session(Paced):
             return b""
         return reply
 
-    def must_wait_for(self, args: list[bytes]) -> Callable[[], object] | None:
+    def _must_wait_for(self, args: list[bytes]) -> Callable[[], object] | None:
         """What must be answered before this command, so that replies are as if commands ran in order."""
         pause = self.server.pause
         if pause.is_on:

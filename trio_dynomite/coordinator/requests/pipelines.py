@@ -9,7 +9,9 @@ datacenter, it is worth its locks only if very many pushes or messages would wai
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
+from enum import Enum, auto
 from itertools import takewhile
+from typing import Protocol
 
 from trio_dynomite.commands.keys.sort_options import patterns
 from trio_dynomite.commands.spec import CommandSpec, Routing
@@ -26,6 +28,75 @@ _WAITS_MIN = 16
 """So many round trips take longer than a cross-shard transaction."""
 _PUBLISHING = ("publish", "spublish")
 _ABORTED = b"EXECABORT Transaction discarded because of: "
+_NO_ROOM = (b"-OOM ", b"-MISCONF ")
+
+
+class Hindrance(Enum):
+    """What the waiting commands of a client have met."""
+
+    EARLIER_WRITES = auto()
+    """The first is a push or a message that has waited for them. More such waits may follow."""
+    NO_ROOM = auto()
+    """Their transaction was refused. They run singly, so that reads and deletions still work."""
+
+
+class Place(Protocol):
+    """Takes the replies to several requests."""
+
+    requests: int
+    specs: Sequence[CommandSpec]
+
+    def done(self, reply: bytes) -> None:
+        """Set the replies."""
+
+
+class Client(Protocol):
+    """The client whose pipeline it is."""
+
+    hindrance: Hindrance | None
+
+    def for_transaction(self, commands: list[list[bytes]]) -> list[Request]:
+        """Return the first commands, if they should run as a transaction, and may."""
+
+    def transact(self, requests: list[Request], then: Callable[[bytes], None]) -> bytes | None:
+        """Run a transaction. Return its reply, or pass it to `then` later."""
+
+    def has_places(self) -> bool:
+        """Whether replies to earlier requests are still to be sent."""
+
+    def stall(self) -> Place:
+        """Return a place for later replies, and run nothing more before."""
+
+    def put_off(self, left: int, waits_for: Callable[[], object] | None = None) -> None:
+        """Delay the last `left` of the commands that were to run."""
+
+
+def run_as_one(client: Client, commands: list[list[bytes]]) -> bool:
+    """Run the first commands as a transaction, and delay the others. Return False if they must run singly."""
+    if client.hindrance is Hindrance.NO_ROOM:
+        return False
+    client.hindrance = None
+    if not (requests := client.for_transaction(commands)):
+        return False
+    if client.has_places():
+        client.put_off(len(commands), client.has_places)
+        return True
+
+    def done(reply: bytes) -> None:
+        replies = _replies_of(reply, len(requests))
+        if is_error(reply) and replies.startswith(_NO_ROOM):
+            client.hindrance = Hindrance.NO_ROOM
+            client.put_off(len(requests))
+            replies, place.requests, place.specs = b"", 0, ()
+        place.done(replies)
+
+    reply = client.transact(requests, done)
+    place = client.stall()
+    place.requests, place.specs = len(requests), [spec for spec, _ in requests]
+    client.put_off(len(commands) - len(requests))
+    if reply is not None:
+        done(reply)
+    return True
 
 
 def _leading(commands: list[list[bytes]]) -> Iterator[Request]:
@@ -91,6 +162,6 @@ def would_wait(requests: Sequence[Request], *, are_reads_far: bool) -> bool:
     return False
 
 
-def replies_of(reply: bytes, requests: int) -> bytes:
+def _replies_of(reply: bytes, requests: int) -> bytes:
     """Turn the reply to a transaction into those to its commands."""
     return reply.replace(_ABORTED, b"", 1) * requests if is_error(reply) else reply.partition(b"\r\n")[2]
