@@ -97,3 +97,13 @@ def test_deleted_node_that_may_have_the_last_copy_may_wait_for_an_operator():
 
     assert check(steps, has_limits=True).waits_for
     assert not check(f"{steps}; start; wait 5; accept-loss a1", has_limits=True).waits_for
+
+
+def test_key_that_was_written_and_deleted_may_return_from_a_copy_that_is_put_back():
+    steps = """
+        backup old; write b1; settle; backup new; stop; restore old; settle
+        write b1; write b1; write b1; delete-beside b1; wait 4; stop b1; restore new b1
+    """
+    settings = {"repair.interval": 0.5, "repair.tombstone_grace": 0.3}
+
+    check(steps, nodes="a1 b1", storage="snapshots", settings=settings, has_limits=True)

@@ -85,3 +85,18 @@ def test_backups_of_all_nodes_keep_what_was_acknowledged_before_them():
     key.lose("a1 b1 c1", copies)
 
     assert key.allowed() == {"old", "new"}
+
+
+@pytest.mark.parametrize(
+    ("later", "may_return"), [(["new"], False), (["new", None], True), ([None, "new"], False)]
+)
+def test_value_of_a_copy_that_is_put_back_may_return_only_if_the_key_is_deleted(later, may_return):
+    key = Key()
+    key.write("old", is_settled=True)
+    copy = key.back_up()["a1"]
+    for value in later:
+        key.write(value, is_settled=True)
+
+    key.history.put_back(copy)
+
+    assert ("old" in key.allowed(is_settled=True)) == may_return

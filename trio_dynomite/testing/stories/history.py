@@ -162,8 +162,11 @@ class History:
     def put_back(self, copy: Copy) -> None:
         """As `take_back`, for one node of a cluster that has gone on. Keys that it has deleted may return."""
         self.take_back([copy])
-        for write in self._writes():
-            write.is_given_up |= write.value is None and write.sent > copy.taken
+        for register in self.registers:
+            later = [one for one in register.writes if one.sent > copy.taken]
+            deleted = max([one.ended for one in later if one.value is None and not one.is_gone], default=0)
+            for write in later:  # a deletion has also removed the values that would replace the copy's
+                write.is_given_up |= write.value is None or write.sent < deleted
 
     def give_up_lost(self) -> None:
         """Note that nodes run without the writes of which no copy is certain."""
