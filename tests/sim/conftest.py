@@ -1,6 +1,31 @@
 """Simulations have few slots: much of their time would go into what is done for each of 16384."""
 
+import subprocess
+import sys
+import tomllib
+from collections.abc import Callable
+from functools import cache
+from typing import Any
+
 import pytest
+
+_CHOICES = ("consistency.", "cluster.primaries", "limits.max_memory_policy", "rocksdb.durability")
+
+
+@pytest.fixture(scope="session")
+def settings_of(tmp_path_factory: pytest.TempPathFactory) -> Callable[[str], dict[str, Any]]:
+    """Gives a `SimCluster` what `init --for` chooses for a purpose, without names, files and sizes."""
+
+    @cache
+    def chosen(purpose: str) -> dict[str, Any]:
+        folder, words = tmp_path_factory.mktemp(purpose), ["-m", "trio_dynomite", "init", "--for", purpose]
+        subprocess.run([sys.executable, *words], cwd=folder, check=True, capture_output=True)
+        file = tomllib.loads((folder / "cluster.toml").read_text())
+        del file["nodes"]
+        settings = {f"{place}.{key}": file[place][key] for place in file for key in file[place]}
+        return {name: value for name, value in settings.items() if name.startswith(_CHOICES)}
+
+    return chosen
 
 
 @pytest.fixture

@@ -1,13 +1,14 @@
 """A client's connection to a simulated node: it sends bytes to a session, and receives replies in order.
 
 It supports all features of a session: pipelines, WATCH and MULTI, blocking commands, tracking, CLIENT
-UNBLOCK.
+UNBLOCK. It asserts that every request gets exactly one reply.
 """
 
 from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Sequence
+from math import inf
 from typing import TYPE_CHECKING, Any
 
 import hiredis
@@ -43,6 +44,9 @@ class Connection:
     """Bytes that wait for the end of the turn, or for the gate."""
     _reader: Any = field(factory=hiredis.Reader)
     _waiting: deque[OnReply] = field(factory=deque)
+    _due: float = 0
+    """The replies that the node owes, at least."""
+    _is_held: bool = False
 
     @classmethod
     def open(
@@ -78,6 +82,7 @@ class Connection:
                 callback(LOST)
             return
         self._waiting += callbacks
+        self._due += -inf if any(map(_may_silence, requests)) else min(len(requests), len(callbacks))
         data = b"".join([_packed(request) for request in requests])
         self.node.receive(self.session, data)
 
@@ -119,7 +124,8 @@ class Connection:
         self.close()
 
     def hold(self, held: bool) -> None:
-        """Do nothing: these clients never send too much."""
+        """Take note. These clients send all the same."""
+        self._is_held = held
 
     def _hear(self, data: bytes) -> None:
         self.unsent -= len(data)
@@ -134,7 +140,21 @@ class Connection:
             elif isinstance(reply, hiredis.PushNotification):
                 self.on_push(reply)
             else:
+                self._require(self._waiting, f"no request gets a second reply, such as {reply!r}")
+                self._due -= 1
                 self._waiting.popleft()(reply)
+        if (
+            self.is_open
+            and not self.unsent
+            and not (self.node.is_paused or self.node._busy)
+            and self.session.is_idle
+        ):
+            self._require(self._due <= 0, f"every request gets a reply, but {self._due} have none")
+            self._require(not self._is_held, "a connection is read again when it has all its replies")
+
+    def _require(self, holds: object, rule: str) -> None:
+        if not holds:
+            raise AssertionError(f"{self.node.name} has broken a rule of paced.py: {rule}")
 
 
 class _Unparsed(deque[bytes]):
@@ -152,6 +172,12 @@ class _Unparsed(deque[bytes]):
 
     def gets(self) -> bytes | bool:
         return self.popleft() if self else False
+
+
+def _may_silence(request: Sequence[bytes]) -> bool:
+    """Whether this request, or later ones, may rightly get no reply, or only messages."""
+    name = b" ".join(request[:2]).lower()
+    return name == b"client reply" or name.partition(b" ")[0].endswith((b"subscribe", b"replconf", b"sync"))
 
 
 def _packed(request: Sequence[bytes]) -> bytes:

@@ -10,6 +10,7 @@ from trio_dynomite.coordinator.all_keys.survey import perform
 from trio_dynomite.coordinator.replication.gate import WriteGate
 from trio_dynomite.model import Level, NodeState
 from trio_dynomite.protocol.calls import Flush
+from trio_dynomite.testing.connection import Connection
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 
@@ -410,3 +411,32 @@ def test_a_plain_cache_has_neither_locks_nor_uncommitted_tails() -> None:
     coordinator = cluster(1).nodes[NAMES[0]].coordinator
     assert coordinator.router.locks is None
     assert type(coordinator.uncommitted) is WriteGate
+
+
+@pytest.mark.parametrize("level", [Level.DC_ONE, Level.DC_QUORUM])
+def test_random_pipelines_get_their_replies_in_order_during_pauses_and_refusals(level: Level) -> None:
+    simulation, rng, replies = cluster(1), random.Random(level.name), list[object]()
+    for node in simulation.nodes.values():
+        assert isinstance(node.server, TinyServer)
+        node.server.refuses.add(KEYS[0])
+    connection, right = Connection.open(simulation.nodes[NAMES[0]], level), list[object]()
+    connection.session.read_level = Level.DC_ONE  # a plain cache has no other
+
+    for piece in range(20):
+        requests = []
+        for number in range(rng.randint(1, 10)):
+            key, word = rng.choice(KEYS), b"%d.%d" % (piece, number)
+            choices = [
+                ([[b"SET", key, word], [b"GET", key]], ["OOM", None] if key == KEYS[0] else [b"OK", word]),
+                ([[b"ECHO", word]], [word]),
+                ([[b"MULTI"]], ["ERR"]),
+                ([[b"CLIENT", b"PAUSE", b"5", b"WRITE"]], [b"OK"]),
+            ]
+            more, its_replies = rng.choices(choices, [8, 2, 1, 1])[0]
+            requests += more
+            right += its_replies
+        connection.send(requests, [replies.append] * len(requests))
+        simulation.run_for(rng.choice([0, 0.001, 0.1]))
+    simulation.run_for(3)
+
+    assert [str(one).split()[0] if isinstance(one, Exception) else one for one in replies] == right
