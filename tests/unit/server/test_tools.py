@@ -246,7 +246,7 @@ class TestDebug:
 
     def test_debug_object_returns_the_encoding(self, client: Client) -> None:
         client("SET", "k", "12")
-        assert b" encoding:int serializedlength:" in client("DEBUG", "OBJECT", "k")
+        assert b" encoding:int serializedlength:2 " in client("DEBUG", "OBJECT", "k")
         assert client.error("DEBUG", "OBJECT", "nope") == "ERR no such key"
 
     def test_debug_digest_changes_with_the_data(self, client: Client) -> None:

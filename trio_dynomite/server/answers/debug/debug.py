@@ -159,6 +159,10 @@ def _asked_of_keys(
     return None
 
 
+_AROUND_VALUE = 1 + 10 + 2
+"""The bytes of DUMP's type, of its version and checksum, and of the reply's end."""
+
+
 def _object(session: Session, args: list[bytes]) -> bytes | None:
     key = args[2]
 
@@ -166,7 +170,7 @@ def _object(session: Session, args: list[bytes]) -> bytes | None:
         encoding, dumped, idle = replies
         if is_error(encoding) or encoding in (b"$-1\r\n", b"_\r\n"):
             return error("ERR no such key")
-        size = max(0, len(dumped) - 20)
+        size = max(0, len(dumped.partition(b"\r\n")[2]) - _AROUND_VALUE)
         name = encoding.split(b"\r\n")[1].decode()
         idle_s = int(idle[1:-2])
         lru = (session.server.coordinator.turn.now_ms // 1000 - idle_s) & 0xFFFFFF
