@@ -28,7 +28,7 @@ NOT_RUN = {
     "need the history of a checkout": r"git show ",
     "need Cassandra": r"cqlsh ",
     "need the search module": r"redis-cli .* FT\.CREATE ",
-    "need the sources of other projects": r"(\S+=\S+ )*(\./runtest|go test) |T_MEMD_USE_DAEMON=|pytest pymemcache/",
+    "need the sources of other projects": r"(\S+=\S+ )*(\./runtest|go test|perl) |pytest pymemcache/",
     "are this suite, or its storms": r"\./test\b|.* -m (pytest|tests\.chaos|trio_dynomite\.testing \d)",
     "run for minutes": r"\S*python -m (benchmarks|tests\.matrix)\b|sh scripts/venv\.sh test figures",
 }
