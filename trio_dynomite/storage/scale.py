@@ -39,4 +39,4 @@ class Scale:
                 means[slot] = sum(sizes) / len(sizes)
             left -= len(found)
         usual = sum(means.values()) / max(1, len(means))
-        return round(sum([counts[slot] * means.get(slot, usual) for slot in filled]))
+        return int(sum([counts[slot] * means.get(slot, usual) for slot in filled]))
