@@ -186,6 +186,8 @@ class Machine:
         finally:
             self._limit()
             self._call = _no_call
+        if self.was_stopped and b"not enough memory" in reply:
+            self._collect()
         if self._failure is not None:
             failure, self._failure = self._failure, None
             raise failure
@@ -282,6 +284,12 @@ class Machine:
         self._lua.set_max_memory(_NO_LIMIT)
         if self._lua.get_memory_used() > self._tight:
             self._lua.gccollect()
+
+    def _collect(self) -> None:
+        """Free what a script has left. Lua fails an allocation without collecting first."""
+        self._lua.set_max_memory(_NO_LIMIT)
+        self._lua.gccollect()
+        self._limit()
 
     def _has_room(self, size: int) -> bool:
         """Whether strings of this size can be passed without suspending the limit."""

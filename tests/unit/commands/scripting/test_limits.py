@@ -257,3 +257,10 @@ def test_memory_of_finished_scripts_is_freed(make_node: Callable[..., Node]) -> 
         node.eval(f"local t = {{}} for i = 1, 1000 do t[i] = ('x'):rep({size}) .. i end return #t")
     node.eval("collectgarbage() return 1")
     assert machine.memory_used < 2 << 20
+
+
+def test_a_long_repetition_has_every_copy(node: Node) -> None:
+    script = "return ARGV[1]:rep(tonumber(ARGV[2]))"
+    for text, count in [(b"ab", 257), (b"abc", 4099), (b"xy" * 300, 1), (b"xy" * 300, 7.9), (b"a", 2050)]:
+        wanted = text * int(count)
+        assert node.ask("EVAL", script, "0", text, str(count)) == b"$%d\r\n%b\r\n" % (len(wanted), wanted)

@@ -201,11 +201,26 @@ function base.unpack(...)
   return passed('unpack', pcall(unpack, ...))
 end
 
+local REPEATED_SLOWLY = 512  -- bytes
+
+--- Lua's own function copies byte by byte, and would need seconds to fill the memory.
+local function repeated(text, count)
+  if count == 0 or #text * count <= REPEATED_SLOWLY then
+    return rep(text, count)
+  end
+  local part, rest = repeated(text, floor(count / 4)), count % 4
+  return part .. part .. part .. part .. (rest > 0 and text or '') .. (rest > 1 and text or '')
+    .. (rest > 2 and text or '')
+end
+
 -- Lua's own function would copy nothing two billion times, without a check of the clock.
 local function string_rep(...)
   local text, count = ...
   if text == '' and tonumber(count) then
     return ''
+  end
+  if type(text) == 'string' and type(count) == 'number' and count >= 1 and count < 2 ^ 31 then
+    return repeated(text, floor(count))
   end
   return passed('rep', pcall(rep, ...))
 end
