@@ -76,6 +76,15 @@ cdef class Effects(PackedList):
         self._values = None
         self.buffer.size, self.count = data.at - self.buffer.data, min(count, self.count)
 
+    def are_all_puts(self) -> bool:
+        """Whether each effect replaces or deletes a string."""
+        cdef Packed data = Packed(self.buffer.data, self.buffer.data + self.buffer.size)
+        cdef Encoded effect
+        while read_effect(&data, &effect):
+            if effect.kind != <uint64_t>PUT:
+                return False
+        return True
+
     def first_effect(self) -> list:
         """Return the kind, slot and key of the first effect. Its payload may be long, so it is not copied."""
         cdef Packed data = Packed(self.buffer.data, self.buffer.data + self.buffer.size)

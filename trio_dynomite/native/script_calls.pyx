@@ -1,7 +1,8 @@
-"""Runs the commands of scripts by their native functions, without a Python frame.
+"""Runs the commands of scripts by their native functions, without a Python frame; also those of a transaction that
+Python runs.
 
-It takes only keys on which the script may run any command (`Calls.reached`). So the first use of an undeclared key
-goes through Python, which checks it.
+Of a script, it takes only keys on which that may run any command (`Calls.reached`). So the first use of an undeclared
+key goes through Python, which checks it.
 """
 
 cimport cython
@@ -9,10 +10,12 @@ from cpython.object cimport PyObject
 
 from trio_dynomite.data.inverses import Replaced
 
+from trio_dynomite.native.buffers cimport add, add_array, as_bytes, release
 from trio_dynomite.native.effects cimport Effects
 from trio_dynomite.native.fields cimport field_of, read
 from trio_dynomite.native.keyspace cimport Keyspace
 from trio_dynomite.native.records cimport Entry
+from trio_dynomite.native.requests cimport ARGUMENTS_MAX
 from trio_dynomite.native.ring cimport Place
 from trio_dynomite.native.table cimport REGULAR, Command
 
@@ -31,15 +34,34 @@ cdef class ScriptCalls:
         self.effects, self.replaced = field_of(runner.host, "effects"), field_of(runner.host, "replaced")
 
     def begin(self, host, bint may_write):
-        """Return itself for a script on this keyspace, or None if Python must run all its commands."""
+        """Return itself for a script or transaction on this keyspace, or None if Python must run all its commands."""
         cdef Runner runner = self.runner
-        if host is not runner.host or runner.keyspace.table.source is not None or runner.placer.ring is None:
+        if host is not runner.host or runner.cache is not None or runner.placer.ring is None:
             return None
         if runner.wants_events or host.wants_events:
             return None
         runner.keyspace.look_at_watchers(host.store)
         runner.keyspace.string_max, self.may_write, self.budget = host.string_max, may_write, BUDGET
         return self
+
+    def run_all(self, host, list entries, in_python) -> bytes:
+        """Run the commands of a transaction, and return the array of their replies. `in_python` takes the entries
+        that have no native function."""
+        cdef Buffer out = Buffer(NULL, 0, 0)
+        cdef int resp = host.resp
+        cdef bytes reply
+        try:
+            add_array(&out, len(entries))
+            for entry in entries:
+                if not (type(entry) is list and _run_queued(self, entry, &out, resp)):
+                    self.runner.to_python()
+                    reply = in_python(entry)
+                    add(&out, <const char*>reply, len(reply))
+            return as_bytes(&out)
+        finally:
+            release(&out)
+            self.runner.keyspace.effects = None
+            self.runner.to_python()
 
     cdef bint run(self, Request* request, Buffer* out) except -1:
         """Run a command, and add its reply in RESP2. Return False if Python must."""
@@ -50,9 +72,7 @@ cdef class ScriptCalls:
         if self.budget < 0:
             self.budget = BUDGET
             return False
-        if command is None or command.form != REGULAR or command.is_internal or command.step != 1:
-            return False
-        if (command.native == NULL and command.on_collection == NULL) or read(self.database):
+        if not _is_native(command) or keyspace.table.source is not None or read(self.database):
             return False
         effects = read(self.effects) if command.writes else None
         if command.writes and not (self.may_write and (effects is None or type(effects) is Effects)):
@@ -75,6 +95,44 @@ cdef class ScriptCalls:
         return True
 
 
+cdef bint _is_native(Command command) noexcept:
+    if command is None or command.form != REGULAR or command.is_internal or command.step != 1:
+        return False
+    return command.native != NULL or command.on_collection != NULL
+
+
+cdef void _find_keys(Command command, Request* request) noexcept:
+    request.command, request.first, request.step = <PyObject*>command, command.first, 1
+    request.last = command.last if command.last > 0 else request.count + command.last
+
+
+cdef bint _run_queued(ScriptCalls calls, list args, Buffer* out, int resp) except -1:
+    """Run a command of a transaction, unless that may be undone. Return False if Python must."""
+    cdef Runner runner = calls.runner
+    cdef Request request
+    cdef Place place
+    cdef bytes arg
+    cdef int at
+    if not 0 < len(args) <= ARGUMENTS_MAX or read(calls.replaced) is not None:
+        return False
+    request.count = len(args)
+    for at in range(request.count):
+        arg = args[at]
+        request.args[at], request.sizes[at] = arg, len(arg)
+    cdef Command command = runner.placer.commands.find(&request)
+    if not _is_native(command):
+        return False
+    if not command.writes and runner.keyspace.is_followed and runner.keyspace.table.source is not None:
+        return False  # Python counts the uses of keys on disk
+    effects = read(calls.effects) if command.writes else None
+    if effects is not None and type(effects) is not Effects:
+        return False
+    _find_keys(command, &request)
+    runner.placer.ring.locate(request.args[request.first], request.sizes[request.first], &place)
+    request.slot, runner.keyspace.now_ms = place.slot, read(runner.now_ms)
+    return runner.run_natively(<Effects>effects, command, &request, out, resp)
+
+
 cdef bint _place(ScriptCalls calls, Command command, Request* request) except -1:
     """Find the keys of a request, and keep their records as `Undo.keep` does."""
     cdef dict replaced = read(calls.replaced)
@@ -82,8 +140,7 @@ cdef bint _place(ScriptCalls calls, Command command, Request* request) except -1
     cdef Entry* entry
     cdef Place place = Place(0, 0)
     cdef int at
-    request.command, request.first, request.step = <PyObject*>command, command.first, 1
-    request.last = command.last if command.last > 0 else request.count + command.last
+    _find_keys(command, request)
     for at in range(request.first, request.last + 1):
         if request.args[at][:request.sizes[at]] not in <set?>read(calls.reached):
             return False

@@ -40,13 +40,14 @@ def answer(session: Session, client: Client, args: list[bytes]) -> bytes | None:
 def _queue(session: Session, args: list[bytes]) -> bytes | None:
     spec, queued, server = lookup(args), session.transaction, session.server
     assert queued is not None
+    size = queued.size_of(args)
     is_near_limit = (
         len(queued.requests) >= server.settings.limits.multibulk
-        or queued.size + queued.size_of(args) > server.limits.unfinished
+        or queued.size + size > server.limits.unfinished
     )
     if is_near_limit or session.is_late or not is_on_keys(spec):
         return None
-    queued.add(spec, args)
+    queued.add(spec, args, size)
     return QUEUED
 
 

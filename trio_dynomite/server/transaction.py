@@ -35,12 +35,13 @@ from trio_dynomite.coordinator.multi_key import atomic
 from trio_dynomite.coordinator.requests.announcements import of_requests
 from trio_dynomite.coordinator.requests.internal_commands import TRANSACTION, VERSIONS
 from trio_dynomite.coordinator.requests.versions import versions_in
-from trio_dynomite.data.databases import split
+from trio_dynomite.data.databases import MARK, split
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.arrays import elements
 from trio_dynomite.protocol.replies import OK, array, error, is_error, is_failure
 from trio_dynomite.protocol.requests import ARGUMENT_BYTES
 from trio_dynomite.server import permission
+from trio_dynomite.server.core_commands import NAME_DATABASES
 from trio_dynomite.server.deferred import intercept, reply_of
 from trio_dynomite.server.listings import Command, Listings, Request, arrange, is_on_keys
 from trio_dynomite.server.lua import for_nodes
@@ -90,10 +91,10 @@ class Transaction:
         """Return the approximate memory of a request."""
         return sum(map(len, args)) + len(args) * ARGUMENT_BYTES
 
-    def add(self, spec: CommandSpec, args: list[bytes]) -> None:
-        """Queue a request."""
+    def add(self, spec: CommandSpec, args: list[bytes], size: int = 0) -> None:
+        """Queue a request. `size` is its `size_of`, if that is known."""
         self.requests.append((spec, args))
-        self.size += self.size_of(args)
+        self.size += size or self.size_of(args)
         self.writes |= spec.write_kind
         self.spreads = self.spreads or spec.routing is Routing.KEYSPACE
 
@@ -162,8 +163,11 @@ def _submit(
     extended: Callable[[list[Command]], list[Command]] = list,
 ) -> bytes | None:
     started = perf_counter()
-    commands = [
-        _for_nodes(session, *one, shares=not watched) for one in zip(requests, databases, strict=True)
+    commands: list[Command] = [
+        one  # the usual case needs no call
+        if not database and one[0].has_one_key and one[0].name not in NAME_DATABASES and max(one[1]) < MARK
+        else _for_nodes(session, one, database, shares=not watched)
+        for one, database in zip(requests, databases, strict=True)
     ]
     try:
         router = _router_of(session, requests, commands, watched)

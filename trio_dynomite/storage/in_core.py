@@ -65,6 +65,10 @@ class InCore(Store):
         """As in `Store`."""
         return super().missing_in(effects) if type(effects) is list else self.strings.missing_in(effects)
 
+    def may_have_gaps(self, origin: int, effects: Flat) -> bool:
+        """As in `Store`."""
+        return type(effects) is list or not effects.are_all_puts()  # type: ignore[attr-defined]
+
     def mark(self) -> object:
         """Return a value that changes when any slot's digest does."""
         return self.sums.mark(), list(self.flush_stamps), list(self.horizons)  # type: ignore[attr-defined]

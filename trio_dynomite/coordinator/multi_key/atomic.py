@@ -175,6 +175,10 @@ def submit_transaction(
     for spec, args in commands:
         refusal = None
         if spec is not None and isinstance(args, list):
+            if spec.has_one_key:  # so it is no script, and has no patterns
+                keys.append(args[spec.first])
+                requests.append(args)
+                continue
             keys += spec.keys(args)
             scripts[queued_script_of(router.keyspace, spec, args)] = None
             refusal = _why_patterns_are_refused(router, spec, args)

@@ -225,7 +225,12 @@ def _transaction(ks: Any, args: list[bytes]) -> bytes:
     watched, commands = _decode(args[1])
     if any(has_changed(ks, key, seen) for key, seen in watched):
         return NULL_ARRAY[ks.resp]
-    return array([entry if isinstance(entry, bytes) else _run(ks, entry) for entry in commands])
+
+    def run(entry: bytes | list[bytes]) -> bytes:
+        return entry if isinstance(entry, bytes) else _run(ks, entry)
+
+    native = ks.scripts and ks.scripts.native_calls(ks, True)
+    return native.run_all(ks, commands, run) if native else array([*map(run, commands)])
 
 
 def uses_of(requests: Iterable[list[bytes]], database: int = 0) -> Iterator[tuple[bytes, Use]]:

@@ -49,6 +49,7 @@ class Reading:
     _is_rung: bool = False
     _is_closed: bool = False
     _is_resumed: bool = False
+    _ask_s: float = 0.0
     _began: tuple[float, int] | None = None
     """The time and `_waits` when this turn first asked whether it has waited."""
 
@@ -113,7 +114,12 @@ class Reading:
         if self._began is None:
             self._began = time.perf_counter(), _waits()
             return False
-        return time.perf_counter() - self._began[0] > _TURN_S and _waits() > self._began[1]
+        if (now_s := time.perf_counter()) < max(self._began[0] + _TURN_S, self._ask_s):
+            return False
+        if _waits() > self._began[1]:
+            return True
+        self._ask_s = now_s + _TURN_S / 5  # asking costs more than a read that does not wait
+        return False
 
     def resume(self) -> None:
         """As in `Pace`."""
