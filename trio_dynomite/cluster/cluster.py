@@ -188,6 +188,7 @@ class Cluster:
         """Do what is due: heartbeats, failure detection, syncs, hints. Called a few times a second."""
         roster, now_s = self.roster, self.roster.turn.mono_s
         self.rhythm.ticked(now_s)
+        roster.busy.tick(now_s)
         for peer in list(roster.awake):
             if peer.link is not None:
                 peer.link.look_at_digests()

@@ -13,7 +13,7 @@ from trio_dynomite.cluster.hints.queue import HintBudget, HintQueue
 from trio_dynomite.cluster.links.acceptor import Acceptor
 from trio_dynomite.cluster.links.broadcast import Broadcasts
 from trio_dynomite.cluster.links.link import Link
-from trio_dynomite.cluster.liveness.busy import LongScripts
+from trio_dynomite.cluster.liveness.busy import BusyNodes
 from trio_dynomite.cluster.liveness.grants import Grants
 from trio_dynomite.cluster.liveness.neighbours import Neighbours
 from trio_dynomite.cluster.liveness.own_state import OwnState
@@ -57,11 +57,11 @@ class Roster:
     """Links that have collected frames in this turn."""
     unflushed_acceptors: list[Acceptor] = field(factory=list)
     revoked: Revoked = field(factory=Revoked)
-    busy: LongScripts = field(init=False)
+    busy: BusyNodes = field(init=False)
     grants: Grants = field(init=False)
 
     def __attrs_post_init__(self) -> None:
-        self.busy = LongScripts(self.neighbours, self.acceptors)
+        self.busy = BusyNodes(self.neighbours, self.acceptors, self.settings)
         self.grants = Grants(self.turn, self.broadcasts)
         self.neighbours.on_woken = self._woken
 

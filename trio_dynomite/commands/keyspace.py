@@ -400,6 +400,9 @@ class Keyspace(Protocol):
     def touch(self, key: bytes) -> bool:
         """Reset the idle time of `key` and return whether it exists."""
 
+    def check_copy(self, count: int) -> None:
+        """Raise CommandError if one command may not copy so many elements."""
+
     def copy(self, source: bytes, target: bytes) -> None:
         """Copy the existing `source` to `target`, with its type and expiry time."""
 

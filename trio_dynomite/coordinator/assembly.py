@@ -136,6 +136,7 @@ def _add_requests(coordinator: Coordinator) -> None:
     deadlines, executor = coordinator.deadlines, coordinator.executor
     parking, eviction = coordinator.parking, coordinator.eviction
     long_replies = LongReplies(turn, load, executor.report_bug)
+    coordinator.roster.busy.long_work.append(long_replies.is_encoding)
     router = coordinator.router = Dispatcher(
         coordinator.table,
         coordinator.keyspace,

@@ -31,6 +31,10 @@ class LongReplies:
     _encoded: BytesIO = field(factory=BytesIO, init=False)
     """The pieces of the first one so far. Joining them at the end would be a pause of its own."""
 
+    def is_encoding(self) -> bool:
+        """Whether any reply is unfinished."""
+        return bool(self._waiting)
+
     def finish(self, pieces: Pieces, waiter: Waiter) -> None:
         """Give `waiter` the reply that these pieces make."""
         if not self._waiting:

@@ -136,6 +136,13 @@ class Gossip:
         for member in filter(None, map(self.table.get, names)):
             self.outbox.send(address_of(member), Kind.BUSY, to=member.name)
 
+    def busy_datagram(self) -> tuple[bytes, list[Address]]:
+        """Return a datagram that says so at any later time, and the addresses of all members that may run."""
+        table = self.table
+        members = [] if self.names.is_refused else [record.member for record in table.records.values()]
+        others = [one for one in members if one.name != table.me and one.status is not Status.LEFT]
+        return self.outbox.without_rumours(Kind.BUSY), [*map(address_of, others)]
+
     def add(self, member: Member, now_s: float) -> None:
         """Add a member that is known from elsewhere, or correct its address. Its own information wins."""
         known = self.table.get(member.name)
@@ -213,7 +220,7 @@ class Gossip:
         """Declare a suspect dead when it has not refuted in time. Shortly before, ping it a last time."""
         if now_s < suspicion.due_s(self.settings.probe_timeout_s):
             return
-        if self.prober.is_busy(name):  # it cannot refute before its script ends
+        if self.prober.is_busy(name):  # it cannot refute before its work ends
             suspicion.earliest_s = now_s + 2 * self.settings.interval_s
         elif suspicion.asked_s is None:
             suspicion.asked_s = now_s

@@ -46,7 +46,7 @@ class Kind(enum.IntEnum):
     RUMOURS = 5  # []: contains only rumours
     COMPARE = 6  # [digests]: of all members, 8 bytes for each equal part of the names' hashes
     PAGE = 7  # [first, last, [[member, age]…], is answer]: the members with these hashes
-    BUSY = 8  # []: the sender runs a long script, and answers nothing meanwhile
+    BUSY = 8  # []: the sender is busy with long work, and may answer nothing meanwhile
 
 
 class ForeignError(ProtocolError):

@@ -45,6 +45,10 @@ class Outbox:
         data = encode(self.head, Kind.RUMOURS, self.table.my, [], statuses, self._sender_fields())
         self.datagrams.append((address, data))
 
+    def without_rumours(self, kind: Kind) -> bytes:
+        """Return a message that has no fields of its own."""
+        return encode(self.head, kind, self.table.my, [], [], self._sender_fields())
+
     def _sender_fields(self) -> tuple[int, ...]:
         cluster = self.cluster()
         if cluster:

@@ -79,7 +79,7 @@ class Prober:
     is_heard: Callable[[str], bool] = lambda name: False
     """Whether a member was just heard on another connection. Then it is alive, and is probed less often."""
     is_busy: Callable[[str], bool] = lambda name: False
-    """Whether a member has just said that it runs a long script. Then it is alive, but answers no probe."""
+    """Whether a member has just said that it is busy. Then it is alive, but answers no probe."""
     _probed_s: float = NEVER_S
     """The time of the last probe."""
     _order: list[str] = field(factory=list)

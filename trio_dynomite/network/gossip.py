@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import socket
 from collections.abc import Callable
+from contextlib import AbstractContextManager, nullcontext
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -17,8 +18,10 @@ from attrs import define, field
 
 from trio_dynomite.errors import DynomiteError
 from trio_dynomite.membership.endpoint import Endpoint
+from trio_dynomite.network.beacon import beacon_on
 
 if TYPE_CHECKING:
+    from trio_dynomite.cluster.liveness.busy import BusyNodes
     from trio_dynomite.network.hub.hub import Hub
     from trio_dynomite.network.sealing import Seal
 
@@ -42,6 +45,8 @@ class GossipTask:
     """As `Turn.aside`."""
     seal: Seal | None = None
     """Authenticates datagrams, if the nodes have a secret."""
+    busy: BusyNodes | None = None
+    """Has the beacon that speaks on this socket."""
     unsent: int = 0
     """Datagrams that the system refused, or whose host is not resolved yet."""
     fd: int = -1
@@ -59,12 +64,21 @@ class GossipTask:
         try:
             self.hub.add(self)
             self.endpoint.send = self._send
-            task_status.started()
-            await self._look_up()
+            with self._beacon(sock):
+                task_status.started()
+                await self._look_up()
         finally:
             self.hub.remove(self)
             sock.close()
             self._sock = self.endpoint.send = None
+
+    def _beacon(self, sock: socket.socket) -> AbstractContextManager[None]:
+        def address_of(host: str) -> str | None:  # only probes have a known name resolved again
+            return self._hosts.get(host, (None, 0.0))[0] or self._address(host)
+
+        if self.busy is None:
+            return nullcontext()
+        return beacon_on(sock, self.busy, self.endpoint.gossip, self.seal, address_of)
 
     def on_ready(self, event: int) -> None:
         """Read the received datagrams."""

@@ -71,6 +71,10 @@ class Seal:
     def __attrs_post_init__(self) -> None:
         self._key = key_of(self.secret, b"gossip")
 
+    def with_own_numbers(self) -> Seal:
+        """Return a seal for another sender in this process."""
+        return Seal(self.secret, self.encrypts, self.strict)
+
     def close(self, data: bytes) -> list[bytes]:
         """Return the datagrams to send for `data`."""
         self._sent += 1

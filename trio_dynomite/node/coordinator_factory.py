@@ -8,6 +8,7 @@ from attrs import evolve
 from trio_dynomite.cluster.cluster import Cluster
 from trio_dynomite.cluster.hints.queue import HintBudget
 from trio_dynomite.cluster.links.broadcast import Broadcasts, Topic
+from trio_dynomite.cluster.liveness import busy
 from trio_dynomite.cluster.liveness.neighbours import Neighbours
 from trio_dynomite.cluster.liveness.own_state import OwnState
 from trio_dynomite.cluster.liveness.peer import make_peer
@@ -30,6 +31,7 @@ from trio_dynomite.membership.settings import GossipSettings
 from trio_dynomite.model import Capabilities, Level
 from trio_dynomite.native import compiled
 from trio_dynomite.protocol import replies
+from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.memory import memory_store
 from trio_dynomite.storage.native_keyspace import keyspace_class
 from trio_dynomite.storage.store import Store
@@ -76,7 +78,7 @@ def build_coordinator(
     others = [member for member in members if member.name != name]
     peers = {member.name: make_peer(member, roster_settings, hints) for member in others}
     keyspace = keyspace_class(store)(store, clock, origin=clock.next(), rng=rng)
-    keyspace.string_max = min(keyspace.string_max, settings.string_max)
+    _set_limits(keyspace, settings)
     clock.last = node.id  # whether our wall clock is right we shall hear from the others
     clock.observe(store.newest)
     ring = Ring.of(with_owner(members), partitioner, spread=settings.cluster.spreads)
@@ -163,6 +165,12 @@ def _make_coordinator(roster: Roster, known: dict[str, Member], settings: Settin
 
         coordinator.router.use(DiskBackend(coordinator.router, coordinator))
     return coordinator
+
+
+def _set_limits(keyspace: StoreKeyspace, settings: Settings) -> None:
+    is_in_memory = keyspace.store.capabilities.is_in_memory
+    keyspace.string_max = min(keyspace.string_max, settings.string_max)
+    keyspace.copy_max = busy.copy_max(settings.timeouts.down_after, is_in_memory=is_in_memory)
 
 
 def _roster_settings(

@@ -237,7 +237,8 @@ class NodeProcess:
         encrypts = self.settings.gossip.encrypt
         seal = None if peers.secret is None else Seal(peers.secret, encrypts, peers.strict)
         aside = partial(self.coordinator.turn.aside, "gossip")
-        self.gossip = GossipTask(self.raw.gossip, self.hub, own.host, own.peer_port, aside, seal)
+        busy = self.coordinator.roster.busy
+        self.gossip = GossipTask(self.raw.gossip, self.hub, own.host, own.peer_port, aside, seal, busy)
 
     def _on_error(self, error: Exception) -> None:
         """A handler ran into a mistake of ours; its connection is closed and the others go on."""

@@ -92,10 +92,8 @@ class CurrentFunctions:
 
     def _look(self, session: Session, level: Level, since_s: float) -> None:
         """Let a session go on if its level is reached, or its time is over."""
-        coordinator, roster = self.coordinator, self.coordinator.roster
-        until_s = (
-            max(since_s, roster.busy.busy_s, roster.busy.peers_busy_s()) + coordinator.deadlines.patience_s
-        )
+        coordinator = self.coordinator
+        until_s = coordinator.deadlines.after_pauses(since_s + coordinator.deadlines.patience_s)
         if not self._is_current(level) and coordinator.turn.mono_s < until_s:
             replica_set = self._replica_set_for(level)
             for peer in () if replica_set is None else replica_set.everywhere():

@@ -84,6 +84,8 @@ class StoreKeyspace(Reads):
     may_block: bool = False
     may_slice: bool = False
     string_max: int = PROTO_MAX_BULK_LEN
+    copy_max: int = 1 << 62
+    """The elements that one command may copy, if replicas must do the same."""
     """Bytes of the longest string that a command may make."""
     user: bytes = b""
     """The user whose script runs, if that user's rights are limited."""
@@ -503,11 +505,21 @@ class StoreKeyspace(Reads):
         self.store.set(slot, key, (record[STAMP], record[VALUE], stamp, expires_ms, record[COUNTS]))
         self.add_effect(EXPIRE, slot, key, stamp >> NODE_BITS, None, expires_ms)
 
+    def check_copy(self, count: int) -> None:
+        """Raise CommandError if copying so many elements could take longer than peers wait."""
+        if count > self.copy_max and self.effects is not None:
+            raise CommandError(
+                f"ERR a command can copy {self.copy_max} elements, and this one needs more; nothing was"
+                " written. Copy them in pages, or raise timeouts.down_after"
+            )
+
     def copy(self, source: bytes, target: bytes) -> None:
         """Copy the value of `source` to `target`."""
         record = self._live(source)
         if record is None:
             return
+        if kind(record) != "string" and not isinstance(body := record[COUNTS], OpaqueBody):
+            self.check_copy(body.live if isinstance(body, Cells) else len(body))
         if self.store.on_new is not None:
             self.delete(target)  # as in Redis, it becomes a new key
         if kind(record) == "string":

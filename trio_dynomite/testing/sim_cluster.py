@@ -260,6 +260,11 @@ class SimCluster:
         """Let a process wait for a moment. It then reads its connections in any order, as a real one does."""
         self._node(node).keep_busy(seconds, shuffles=True)
 
+    def work(self, nodes: str, seconds: float) -> None:
+        """Let processes compute for so long, as in one step on a large value."""
+        for machine in self._running(nodes):
+            machine.node.work(seconds)
+
     def resume(self, nodes: str = "", *, unnoticed_s: float = 0.0) -> None:
         """Let these processes go on, or all. A virtual machine's clocks may have missed `unnoticed_s`."""
         for node in self._nodes(nodes):

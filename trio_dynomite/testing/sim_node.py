@@ -342,6 +342,25 @@ class SimNode:
         self._busy += 1
         self.simulation.timeline.after(seconds, go_on)
 
+    def work(self, seconds: float) -> None:
+        """Let events wait while this run computes for so long. Its beacon tells the peers."""
+        timeline, beacon, run_number = (
+            self.simulation.timeline,
+            self.coordinator.roster.busy.beacon,
+            self.run_number,
+        )
+        data, addresses = self.raw.gossip.gossip.busy_datagram()
+
+        def look() -> None:
+            runs = self.is_up and self.run_number == run_number and not self.is_paused
+            if runs and beacon.speaks(self._now()[1], beacon.look_s):
+                for host, port in addresses:
+                    self._send_datagram(host, port, data)
+
+        for number in range(min(int(seconds / beacon.look_s), beacon.most)):
+            timeline.after((number + 1) * beacon.look_s, look)
+        self.keep_busy(seconds, shuffles=True)
+
     def set_script_speed(self, look_s: float) -> None:
         """Let this time pass for the other nodes whenever Lua looks at its clock, until the run ends."""
         timeline = self.simulation.timeline

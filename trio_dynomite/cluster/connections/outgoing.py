@@ -148,7 +148,7 @@ class Outgoing:
         dialer, peer = self.dialer, self.peer
         self.link.ponged_s = self.roster.turn.mono_s
         asked_s, peer.heard_busy_s = self._asked_s.popleft()
-        if pong.view_number != peer.view_number:  # it is equal after a long script: nobody has taken over
+        if pong.view_number != peer.view_number:  # it is equal after long work: nobody has taken over
             dialer.lag.heard(peer, pong)
         dialer.leases.renew(peer, asked_s)
         dialer.heartbeats.hear(peer, peer.run, pong, pong.accepts, asked_s=asked_s)

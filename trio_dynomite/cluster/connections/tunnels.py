@@ -78,6 +78,7 @@ class Tunnels:
             return False
         if peer.is_up:
             heard_s = peer.since_s if peer.link is None else peer.link.heard_s
+            heard_s = max(heard_s, self.roster.busy.busy_s)  # a busy node sends no pings
             return self.roster.turn.mono_s - heard_s > self.roster.settings.lease_s
         return peer.liveness is Liveness.DOWN or self._is_unanswered(peer)
 
@@ -110,7 +111,7 @@ class Tunnels:
 
     def offer(self, peer: Peer, link: Link) -> None:
         """Offer a tunnel to a peer that has just answered a ping, if its own pings do not arrive."""
-        silent_s = self.roster.turn.mono_s - max(peer.granted_s, peer.since_s)
+        silent_s = self.roster.turn.mono_s - max(peer.granted_s, peer.since_s, peer.busy_s)
         if silent_s > self.roster.settings.lease_s and peer.flags & Ability.TUNNELS and not link.via:
             pipe = self._dial(link, peer.name, self.roster.node.name)
             pipe.send, pipe.handler = link.write_when_stored, self.accept(pipe, peer.name)

@@ -87,7 +87,7 @@ class Acceptor:
         self._result_bytes += self.pipe.unsent
 
     def send_busy(self) -> None:
-        """Tell the peer during a long script that this node is alive."""
+        """Tell the peer during long work that this node is alive."""
         if self.pinged_s:  # so it has the WELCOME
             self.pipe.send_ahead(Busy().encoded())
 

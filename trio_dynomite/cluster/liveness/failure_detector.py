@@ -5,7 +5,8 @@
 1. In LIMBO, the peer's requests in flight have failed and its missed writes become hints, but no other node
    takes over. A node begins with all its peers there.
 2. A peer that may still run is DOWN only when its leases have ended (`leases.py`). A pause of this node
-   extends LIMBO. Gossip ends it for a peer that announces its stop (`gossip_view.py`).
+   extends LIMBO, and a busy peer is not silent (`busy.py`). Gossip ends LIMBO for a peer that announces its
+   stop (`gossip_view.py`).
 3. A refusal proves nothing while a firewall seems to stop this node's calls. A tunnel opens before DOWN.
 4. Only a link that opens makes a peer UP. One that sleeps (`neighbours.py`) stays so until a call fails.
 

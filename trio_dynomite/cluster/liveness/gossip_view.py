@@ -2,8 +2,8 @@
 
 Links decide: a peer that sent anything on its link within `down_after` is up, whatever gossip says, because a
 primary's lease depends on it. One that answers only datagrams is down, since it can serve nothing. Gossip
-adds two things. A peer that announces its stop is down immediately. A peer that announces another address is
-connected to there.
+adds three things. A peer that announces its stop is down immediately. A peer that announces another address
+is connected to there. A peer that says that it is busy is waited for (`busy.py`).
 
 For a peer that sleeps (`neighbours.py`), gossip replaces the heartbeats: it brings the peer's state, and news
 of its silence makes this node call it. So only a peer that gossip hears may sleep. All nodes give up a silent
@@ -23,6 +23,7 @@ from typing import TYPE_CHECKING
 from attrs import define, evolve, field
 
 from trio_dynomite.cluster.identity import Identity
+from trio_dynomite.cluster.liveness.busy import BUSY_MAX_S
 from trio_dynomite.cluster.liveness.peer import Liveness, Peer
 from trio_dynomite.membership.events import Event, EventKind
 from trio_dynomite.membership.gossip import Gossip
@@ -96,16 +97,19 @@ class GossipView(NoGossip):
         return any([acceptor.peer is peer and acceptor.run == run for acceptor in self.roster.acceptors])
 
     def _on_busy(self, name: str) -> None:
-        """Wait for a peer that runs a long script, and takes no connection or first ping meanwhile."""
+        """Wait for a peer that answers no ping, and takes no connection, until its work has ended."""
         peer, now_s = self.roster.peers.get(name), self.roster.turn.mono_s
         if peer is None or peer.liveness is Liveness.DOWN:
             return
         if peer.is_asleep:
             self.roster.busy.sleeper_busy_s = now_s
         if peer.link is None or not peer.is_open or not peer.link.ponged_s:
-            peer.busy_s = peer.since_s = now_s
-            if peer.link is not None:
-                peer.link.heard_s = now_s
+            peer.since_s = now_s
+        elif now_s - peer.link.ponged_s > 2 * BUSY_MAX_S:  # longer than work here and then there
+            return  # it may be often busy, behind a link that is cut
+        peer.busy_s = now_s
+        if peer.link is not None:
+            peer.link.heard_s = now_s
 
     def _is_heard(self, name: str) -> bool:
         """Whether the peer sent anything on its link within about a heartbeat."""
@@ -116,7 +120,7 @@ class GossipView(NoGossip):
         return self.roster.turn.mono_s - peer.link.heard_s <= late_s
 
     def _is_busy(self, name: str) -> bool:
-        """Whether the peer runs a long script. A slow command of that delays the next heartbeat."""
+        """Whether the peer has recently said that it is busy."""
         peer, roster = self.roster.peers.get(name), self.roster
         return peer is not None and roster.turn.mono_s - peer.busy_s <= roster.settings.down_after_s
 

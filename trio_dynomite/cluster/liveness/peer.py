@@ -50,7 +50,7 @@ class Peer(Contact):
     granted_s: float = -inf
     """When this node last answered a ping or HELLO of it, also on a connection that has ended."""
     busy_s: float = -inf
-    """Monotonic time at which it last said that it runs a long script."""
+    """Monotonic time at which it last said that it is busy (`busy.py`)."""
     heard_busy_s: float = -inf
     """The last time at which this node said so, and the peer has answered a later ping."""
     silent_pages: int = 0

@@ -34,7 +34,8 @@ class Rhythm:
         """How long a peer may be silent: it does nothing else while it merges a long frame.
 
         The same holds while it encodes a large value. Its size is unknown here, so each attempt gets twice
-        the time of the last. Otherwise, no sync would ever get past that value."""
+        the time of the last. Otherwise, no sync would ever get past that value with a peer whose beacon is
+        not heard (`busy.py`)."""
         factor = 1 << min(attempts, _DOUBLINGS_MAX)
         return factor * self.settings.down_after_s + longest_bytes / MERGED_A_SECOND
 

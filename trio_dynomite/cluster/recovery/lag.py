@@ -86,7 +86,7 @@ class Lag:
         """Whether most replicas of a range that this node shares with `peer` have been silent.
 
         Half are enough if this node was paused meanwhile. If they share none, that must hold for all ranges,
-        and not for a long script, during which nobody takes over."""
+        and not for long work, during which nobody takes over."""
         roster, groups = self.roster, self.roster.groups_of(self.roster.node.name)
         if shared := [names for names in groups if peer.name in names]:
             return any([self._are_silent(names, was_paused=self._woke_s > peer.leased_s) for names in shared])

@@ -115,6 +115,7 @@ def _store(
         if ks.delete(target) and ks.wants_events:
             ks.event("del", target)
         return ZERO
+    ks.check_copy(len(members))
     with ks.replacing(target):
         ks.set_at(target).add(members)
     if ks.wants_events:

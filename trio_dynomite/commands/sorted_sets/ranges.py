@@ -263,6 +263,7 @@ def store(ks: Keyspace, target: bytes, pairs: Sequence[Scored], event: str) -> b
         if ks.delete(target) and ks.wants_events:
             ks.event("del", target)
         return ZERO
+    ks.check_copy(len(pairs))
     with ks.replacing(target):
         ks.sorted_set_at(target).put(pairs)
     if ks.wants_events:

@@ -269,11 +269,7 @@ class Walk:
     def _again(self) -> None:
         self.tried = []
         groups = self.walker.groups
-        if groups.deadlines.scripts.busy_s > self._deadline_s - groups.deadlines.patience_s:
-            self._renew_once()  # a long script here has used up the time
-        primary = self.stretch and self.stretch.replica_set.primary
-        deadline_s = max(self._deadline_s, primary.busy_s + groups.deadlines.patience_s if primary else 0.0)
-        if self.stretch is not None and groups.turn.mono_s <= deadline_s:
+        if self.stretch is not None and groups.turn.mono_s <= groups.deadlines.after_pauses(self._deadline_s):
             self._ask(self.stretch)
         elif self.stretch is not None and self.read_level:
             self._end(self._refusal(self.stretch))

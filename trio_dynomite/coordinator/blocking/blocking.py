@@ -52,7 +52,6 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.replication.batch import Waiter
     from trio_dynomite.coordinator.forwarding.group import GroupSender
     from trio_dynomite.coordinator.forwarding.parking import Parking
-    from trio_dynomite.coordinator.limits.deadlines import Deadlines
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.requests.router import Router
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
@@ -87,9 +86,6 @@ class KeyWait:
     """Whether it cannot be tried now, because its primary or its records are missing."""
     awaited_until_s: float = 0.0
     """Until when it holds up the later keys while it is parked."""
-    renewed_until_s: float = 0.0
-    """The same after a long script has used up that time. It also holds after the command's timeout."""
-    may_renew: bool = True
     was_tried: bool = False
     """Whether any primary has found its keys empty."""
     reply: bytes | None = None
@@ -97,18 +93,7 @@ class KeyWait:
 
     def note_tried(self) -> None:
         """Note that its primary has tried it. If it is parked again, it has all its time."""
-        self.awaited_until_s, self.renewed_until_s, self.may_renew = 0.0, 0.0, True
-        self.was_tried = True
-
-    def renews(self, deadlines: Deadlines, now_s: float) -> bool:
-        """Whether it has more time, because its primary or this node has run a long script.
-
-        As in `Forward`, it gets that once, or as often as it needs while the link cannot open."""
-        if self.may_renew and (primary := self.replica_set.primary) is not None:
-            later_s = max(primary.busy_s, deadlines.scripts.busy_s) + deadlines.patience_s
-            if now_s < later_s:
-                self.renewed_until_s, self.may_renew = later_s, not primary.is_open
-        return now_s < self.renewed_until_s
+        self.awaited_until_s, self.was_tried = 0.0, True
 
 
 @define(eq=False)
@@ -282,11 +267,10 @@ class Blocked(Request):
 
     def _is_awaited(self, key_wait: KeyWait) -> bool:
         """Whether a parked key wait holds up the later keys. It does during a failover, but not for long."""
-        now_s = self.blocking.turn.mono_s
-        is_in_time = now_s < key_wait.awaited_until_s and not self.is_overdue
-        return (is_in_time or key_wait.renews(self.blocking.groups.deadlines, now_s)) and may_wait(
-            key_wait.replica_set
-        )
+        now_s, deadlines = self.blocking.turn.mono_s, self.blocking.groups.deadlines
+        is_in_time = now_s < deadlines.after_pauses(key_wait.awaited_until_s)
+        is_wanted = not self.is_overdue or deadlines.was_paused(now_s)
+        return is_in_time and is_wanted and may_wait(key_wait.replica_set)
 
     def _attempt(self, key_wait: KeyWait) -> None:
         """Try a key wait on its primary, or park it until there is one."""

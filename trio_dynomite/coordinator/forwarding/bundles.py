@@ -303,7 +303,7 @@ class Compared:
 
     def expire(self) -> None:
         """Answer with an error: the deadline has passed."""
-        if self.missing > 0:
+        if self.missing > 0 and not self.forwarder.deadlines.extend(self, self.forwarder.turn.mono_s):
             self.missing = 0
             self._answer(error(f"TIMEOUT {self.options[0].name}: not enough replicas answered in time"))
             self._end()

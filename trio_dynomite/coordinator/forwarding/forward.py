@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 from attrs import define, field
 
 from trio_dynomite.cluster.bootstrap.initial_sync import InitialSync
+from trio_dynomite.cluster.links.acceptor import Answer
 from trio_dynomite.cluster.links.link import NO_LANE, LanePlace
 from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.cluster.replication.batch import is_undone, nothing_done
@@ -72,9 +73,8 @@ class Forward(Request):
     _refused_by: Peer | None = field(default=None, init=False)
     """The node that has returned its last attempt undone."""
     _stays: bool = field(default=False, init=False)
-    _is_renewed: bool = field(default=False, init=False)
-    _is_last: bool = field(default=False, init=False)
-    """Its deadline is not renewed again."""
+    _late_s: float = field(default=0.0, init=False)
+    """Its first deadline, once that has passed."""
 
     def end(self) -> None:
         """Stop waiting, and let the next request go."""
@@ -90,6 +90,8 @@ class Forward(Request):
         lane, replica_set = self.lane, self.replica_set
         assert lane is not None
         if self.forwarder.turn.mono_s >= self.deadline_s and not self._renews():
+            if self._goes_back_late:
+                return not lane.under_way and self._go_back(lane)
             self.expire()
             return True
         if lane.waits_here and lane.is_behind_one_here(self):
@@ -263,8 +265,12 @@ class Forward(Request):
 
     def expire(self) -> None:
         """Answer with an error: the deadline has passed."""
+        if self._late_s and self.forwarder.turn.mono_s + _ROUNDING_S < self.deadline_s:
+            return  # it was renewed before
         if self._group is not None:
             self._group.expire()
+        elif self.is_waiting and self._goes_back_late:  # when its turn comes
+            self.forwarder.deadlines.extend(self, self.forwarder.turn.mono_s)
         elif self.is_waiting and not self._renews():
             writes = may_change(self.spec)
             if reason := why_unserved(self.replica_set, self, self.forwarder.initial_sync, writes=writes):
@@ -277,23 +283,29 @@ class Forward(Request):
                 self._failed(NotRun("no primary became ready in time", is_late=True))
 
     def _renews(self) -> bool:
-        """Whether it has a second deadline, because a long script here or on its primary took the first.
+        """Whether it has a later deadline, because the long work of some node has taken its time.
 
-        Another node's request has none: that node may not hear the primary, and have reported an error.
-        While the script keeps a link from opening, it gets as many as it needs."""
-        deadlines, turn, primary = self.forwarder.deadlines, self.forwarder.turn, self.replica_set.primary
-        # It waits for storage.
-        runs_here = self.replica_set.is_primary if self.spec.write else self.replica_set.serves
-        busy_s = max(deadlines.scripts.busy_s if runs_here else -inf, primary.busy_s if primary else -inf)
-        if (
-            not self._is_last
-            and self.lane is not None
-            and not self.lane.client.is_remote
-            and turn.mono_s < busy_s + deadlines.patience_s
-        ):
-            self._is_renewed, self._is_last = True, runs_here or primary is None or primary.is_open
-            self.deadline_s = deadlines.watch(self, turn.mono_s, deadlines.within(self.until_ms, turn))
-        return self._is_renewed and turn.mono_s + _ROUNDING_S < self.deadline_s
+        Each is longer than the last: a large request may need longer than the first to reach its primary.
+        Another node's request gets none: that node may not have heard of the work, and reported an error."""
+        deadlines, turn = self.forwarder.deadlines, self.forwarder.turn
+        if self.lane is None or self.lane.client.is_remote:
+            return False
+        if not self._late_s or turn.mono_s + _ROUNDING_S >= self.deadline_s:
+            self._late_s = self._late_s or min(self.deadline_s, turn.mono_s)
+            if turn.mono_s >= deadlines.after_pauses(self._late_s):
+                return False
+            later_s = turn.mono_s + deadlines.patience_s + (turn.mono_s - self._late_s)
+            later_s = deadlines.within(self.until_ms, turn, later_s)
+            self.deadline_s = deadlines.watch(self, turn.mono_s, later_s)
+        return turn.mono_s + _ROUNDING_S < self.deadline_s
+
+    @property
+    def _goes_back_late(self) -> bool:
+        """Whether it is another node's request whose time long work has taken. That node can renew it."""
+        if self.lane is None or not self.lane.client.is_remote:
+            return False
+        may_go_back = self.ticket is not None or isinstance(self.waiter, Answer)
+        return may_go_back and self.forwarder.deadlines.was_paused(self.forwarder.turn.mono_s)
 
 
 @define(eq=False)

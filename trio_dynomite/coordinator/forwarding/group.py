@@ -12,6 +12,7 @@ A group with a ticket is `Unknown` only at its deadline. Until then, an inquiry 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from math import inf
 from typing import TYPE_CHECKING, Any, Self
 
 from attrs import define, evolve, field
@@ -19,13 +20,13 @@ from attrs import define, evolve, field
 from trio_dynomite.cluster.identity import Identity
 from trio_dynomite.cluster.links.link import LOST, NO_LANE, LanePlace, RequestOptions
 from trio_dynomite.cluster.links.packed import joined
-from trio_dynomite.cluster.replication.batch import is_unknown, nothing_done
+from trio_dynomite.cluster.replication.batch import is_undone, is_unknown, nothing_done
 from trio_dynomite.coordinator.requests.ticket import UNDONE
 from trio_dynomite.coordinator.routing.joint_quorum import JointQuorum
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.calls import Block, Empty, Flush, Queued, Survey
 from trio_dynomite.protocol.frames import Ability
-from trio_dynomite.protocol.replies import error
+from trio_dynomite.protocol.replies import error, is_failure
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.liveness.peer import Peer
@@ -54,7 +55,7 @@ class Failure:
     is_late: bool = False
     """The deadline has passed, so there is no other attempt."""
     replies: Sequence[bytes] = ()
-    """If the group has a ticket and may have run in part, the reply of each request, or UNDONE."""
+    """If the group may have run in part, the reply of each request, or UNDONE."""
 
     def part(self, first: int, count: int) -> Self:
         """Return the failure of some of the requests."""
@@ -103,6 +104,8 @@ class Group:
     count: int = 0
     """With `size`, its share of the load; 0 if its request is counted already."""
     is_over: bool = False
+    late_s: float = inf
+    """From then on, errors among the replies to several requests may be due to their deadline."""
     ticket: int = 0
     """If it has one, an inquiry needs the fields below."""
     requests: Sequence[list[bytes]] = field(init=False)
@@ -122,11 +125,14 @@ class Group:
             self.end(Unknown(f"the connection to {self.peer.name} ended"))
         elif self.ticket and (b"-UNKNOWN " in (data := joined(answer)) or UNDONE in data):
             self.settle([b"" if is_unknown(reply) else reply for reply in answer], clock)
+        elif (now_s := self.sender.turn.mono_s) > self.late_s and self.sender.deadlines.was_paused(now_s):
+            # Without a ticket, the peer cannot return only some requests whose time long work has taken.
+            self.settle([UNDONE if is_undone(one) and is_failure(one) else one for one in answer], clock)
         else:
             self.end(Replied(answer, clock))
 
     def settle(self, replies: list[bytes], clock: int = 0) -> None:
-        """Go on after a ticket's attempt. Each request has its reply, UNDONE, or b"" if that is open."""
+        """Go on after an attempt. Each request has its reply, UNDONE, or b"" if that is open."""
         if not all(replies):
             self.known = replies
             self.sender.inquire(self)
@@ -136,9 +142,8 @@ class Group:
             self.end(Replied(replies, clock))
 
     def expire(self) -> None:
-        """End the group at its deadline. That is later while a peer runs a long script: this one may
-        wait for it."""
-        if not (self.is_over or self.sender.deadlines.extend_for_peers(self, self.sender.turn.mono_s)):
+        """End the group at its deadline. That is later while a node is busy."""
+        if not (self.is_over or self.sender.deadlines.extend(self, self.sender.turn.mono_s)):
             self.end(Unknown(f"{self.peer.name} did not answer in time", is_late=True))
 
     def end(self, outcome: Replied | Failure) -> None:
@@ -223,6 +228,7 @@ class GroupSender:
         until_s = self.deadlines.watch(group, self.turn.mono_s, self.deadlines.within(until_ms, self.turn))
         if writes:
             self._give_ticket(group, options[1], requests)
+            group.late_s = (self.turn.mono_s + until_s) / 2
         link.serve(options, requests, place, group.answered, until_s, writes=writes, ticket=group.ticket)
         return until_s
 

@@ -254,8 +254,8 @@ def _may_have_hints(peer: Peer) -> bool:
 
 
 def _was_busy(roster: Roster) -> bool:
-    """Whether a long script has just ended here. Peers then send their late requests again."""
-    return roster.turn.mono_s - roster.busy.busy_s < roster.settings.down_after_s
+    """Whether long work has just ended, here or on a peer. Peers then send their late requests again."""
+    return roster.turn.mono_s - roster.busy.last_s() < roster.settings.down_after_s
 
 
 def _lanes_of(acceptor: Acceptor, lane: int, *, stays: bool) -> Lanes:

@@ -4,7 +4,8 @@ A process may be paused, wait for the processor, or be busy with one thing. Answ
 have not been read, so that time counts for no deadline. A node that is late again and again runs on an
 overloaded machine, and so may its peers: new requests get more time.
 
-A node that runs a long script does nothing else, and says so. Requests that may wait for it get more time.
+A node that is busy with long work says so (`cluster/liveness/busy.py`). A request may wait for any node, as
+its primary, a replica or the holder of a lock. So it has the request timeout after the last of them.
 """
 
 from __future__ import annotations
@@ -16,6 +17,7 @@ from typing import ClassVar, Protocol
 
 from attrs import define, field
 
+from trio_dynomite.cluster.replication.batch import Batch
 from trio_dynomite.turn import Turn
 
 _AT_ONCE_S = 1e-9
@@ -23,6 +25,8 @@ _MEMORY_S = 5.0
 _PAUSE_S = 1.0
 """One pause counts as this much at most, since it may not happen again."""
 _SHARE_MAX = 0.8
+_LATER_MAX_S = 300.0
+"""A primary and then its replicas may each be busy for as long as they can say so."""
 
 
 class Operation(Protocol):
@@ -32,13 +36,18 @@ class Operation(Protocol):
         """End the operation at its deadline; ignored if it has ended already."""
 
 
-class Scripts(Protocol):
-    """What deadlines need of `LongScripts`."""
+class Busy(Protocol):
+    """What deadlines need of `BusyNodes`."""
 
-    busy_s: float
+    @property
+    def busy_s(self) -> float:
+        """When this node last said that it is busy."""
 
     def peers_busy_s(self) -> float:
-        """Return when a peer last said that it runs a long script."""
+        """Return when a peer last said so."""
+
+    def last_s(self) -> float:
+        """Return the later of both."""
 
 
 @define
@@ -81,7 +90,7 @@ class Deadlines:
     only report UNKNOWN."""
 
     request_timeout_s: float
-    scripts: Scripts
+    busy: Busy
     lateness: Lateness = field(factory=Lateness)
     _usual: deque[tuple[float, Operation]] = field(factory=deque)
     """Operations with the request timeout, in order."""
@@ -105,30 +114,42 @@ class Deadlines:
         self._usual.append((max(own_s, self._usual[-1][0]) if self._usual else own_s, operation))
         return deadline_s
 
+    def watch_acks(self, batch: Batch, turn: Turn) -> None:
+        """Like `watch`, for a batch. It outlasts the long work of its replicas."""
+        self.watch(_Acks(self, turn, batch), turn.mono_s)
+
     def within(self, until_ms: float, turn: Turn, deadline_s: float = 0.0) -> float:
         """The argument for `watch` if a client's own deadline must hold, too."""
         left_s = (until_ms - turn.steady_ms) / 1000
         is_earlier = turn.mono_s + left_s < deadline_s if deadline_s else left_s < self.patience_s
         return max(turn.mono_s + left_s, _AT_ONCE_S) if is_earlier else deadline_s
 
-    def extend_for_peers(self, operation: Operation, now_s: float) -> float:
-        """Give an operation that waits for other nodes the request timeout after a peer's long script.
+    def after_pauses(self, deadline_s: float) -> float:
+        """Return a deadline, or the request timeout after the last long work of any node if that is later."""
+        return min(max(deadline_s, self.busy.last_s() + self.patience_s), deadline_s + _LATER_MAX_S)
+
+    def was_paused(self, now_s: float) -> bool:
+        """Whether any node has been busy within the request timeout."""
+        return now_s < self.busy.last_s() + self.patience_s
+
+    def extend(self, operation: Operation, now_s: float) -> float:
+        """Give an operation that waits for answers the request timeout after the last long work of any node.
 
         Return the new deadline; 0 if that has passed, too."""
-        later_s = self.scripts.peers_busy_s() + self.patience_s
+        later_s = self.busy.last_s() + self.patience_s
         return self.watch(operation, now_s, later_s) if now_s < later_s else 0.0
 
     def extend_for_self(self, operation: Operation, until_ms: float, turn: Turn) -> float:
-        """The same after a long script here, for a request that has not run. Its client's node waits a
+        """The same after long work here, for a request that has not run. Its client's node waits a
         little longer. `until_ms` is the client's own deadline."""
         more_s = self.request_timeout_s * (1 - self.FOR_THE_ANSWER)
-        later_s = self.within(until_ms, turn, self.scripts.busy_s + more_s)
+        later_s = self.within(until_ms, turn, self.busy.busy_s + more_s)
         return self.watch(operation, turn.mono_s, later_s) if turn.mono_s < later_s else 0.0
 
     def may_repeat(self, since_s: float, until_ms: float, turn: Turn) -> bool:
-        """Whether a peer's long script has used up an attempt that began at `since_s`, and the client has
+        """Whether a peer's long work has used up an attempt that began at `since_s`, and the client has
         time for another."""
-        return self.scripts.peers_busy_s() > since_s and turn.steady_ms < until_ms
+        return self.busy.peers_busy_s() > since_s and turn.steady_ms < until_ms
 
     def tick(self, now_s: float) -> None:
         """End the operations whose deadline has passed."""
@@ -144,3 +165,16 @@ class Deadlines:
         """When the next deadline passes."""
         first_s = min([one[0][0] for one in (self._usual, self._dated) if one], default=inf)
         return first_s + self.lateness.total_s
+
+
+@define(eq=False)
+class _Acks:
+    """The wait for the acknowledgements of a batch."""
+
+    deadlines: Deadlines
+    turn: Turn
+    batch: Batch
+
+    def expire(self) -> None:
+        if self.batch.waiting and not self.deadlines.extend(self, self.turn.mono_s):
+            self.batch.expire()

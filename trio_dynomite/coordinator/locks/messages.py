@@ -109,12 +109,15 @@ class Post:
 
     def note_progress(self, since_s: float) -> None:
         """Note that work on very many keys has advanced. It may now stand still as long as it has lasted."""
-        now_s = max(self.roster.turn.mono_s, self.roster.busy.busy_s)  # this turn may have had a long script
+        now_s = max(self.roster.turn.mono_s, self.roster.busy.busy_s)  # this turn may have been long
         self._busy_s = max(self._busy_s, now_s + min(now_s - since_s, _STALL * self.deadlines.patience_s))
 
-    def say_busy(self) -> None:
-        """Have all nodes extend their deadlines while such work advances."""
+    def say_busy(self, *, has_requests: bool) -> None:
+        """Have all nodes extend their deadlines while such work advances, or a participant is busy."""
         roster = self.roster
+        if has_requests:
+            heard_s = [peer.busy_s for peer in roster.awake if not roster.is_far(peer)]
+            self._busy_s = max(self._busy_s, max(heard_s, default=0.0) + roster.settings.lease_s / 2)
         if roster.busy.busy_s + roster.settings.heartbeat_s <= roster.turn.mono_s < self._busy_s:
             roster.busy.say_busy(roster.turn.mono_s)
 

@@ -9,8 +9,8 @@ is returned when no request has used it for a moment.
 
 A request that lacks very many keys **collects** them a window at a time, and the first time, later requests
 pass it. That takes longer than a request may. So while its keys keep coming, the transaction coordinator says
-that it is busy, as during a long script, which extends the deadlines here and on the clients' nodes. It does
-the same while the trials of a script come further and further, and while a backlog advances.
+that it is busy, which extends the deadlines here and on the clients' nodes. It does the same while the trials
+of a script come further and further, while a backlog advances, and while a participant is busy.
 """
 
 from __future__ import annotations
@@ -139,7 +139,7 @@ class Job(Request):
 
         The client's node waits beyond the first deadline only while it hears that this node is busy."""
         roster, sender = self.post.roster, self._sender
-        now_s = max(roster.turn.mono_s, roster.busy.busy_s)  # this turn may have had a long script
+        now_s = max(roster.turn.mono_s, roster.busy.busy_s)  # this turn may have been long
         if sender is None or (not self.is_extended and now_s < self.deadline_s):
             return True
         is_in_time = roster.turn.steady_ms + 1000 * (now_s - roster.turn.mono_s) < self._last_ms
@@ -223,7 +223,7 @@ class Job(Request):
     def expire(self) -> None:
         """Answer with an error: it has not run.
 
-        After a long script here, such as its own trial, its client's node waits longer."""
+        After long work here, such as its own trial, its client's node waits longer."""
         deadlines, turn = self.post.deadlines, self.post.roster.turn
         if not self.is_waiting or turn.mono_s < self.deadline_s:
             return
@@ -336,7 +336,7 @@ class TxnCoordinator:
         """Do what was left for later."""
         if self.ledger is not None:
             self.ledger.tick()
-        self.post.say_busy()
+        self.post.say_busy(has_requests=bool(self._queue))
         for job in [one for one in self._queue if isinstance(one, Job) and one.is_waiting]:
             job.look_at_sender()
         if self.is_busy:

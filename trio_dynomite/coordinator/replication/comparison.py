@@ -325,9 +325,12 @@ class Comparison:
         raise NotImplementedError
 
     def expire(self) -> None:
-        """Fail: the deadline has passed."""
-        if not self.is_over:
-            self._fail(f"{self.level.name}: not enough replicas answered in time")
+        """Fail at the deadline. That is later while a node is busy."""
+        if not (self.is_over or self.comparing.deadlines.extend(self, self.comparing.turn.mono_s)):
+            self._time_out()
+
+    def _time_out(self) -> None:
+        self._fail(f"{self.level.name}: not enough replicas answered in time")
 
     def _fail(self, reason: str) -> None:
         self._finish(self.failure(reason))

@@ -158,11 +158,10 @@ class QuorumRead(Comparison):
     def _refuse_list(self) -> None:
         self._finish(error(f"NOREPLICAS {no_list(self.level, 'these keys')}"))
 
-    def expire(self) -> None:
-        """Fail: the deadline has passed. A list outlasts a long script of its primary."""
-        if self.is_over or not self.has_listed or self.terms:
-            super().expire()
-        elif not self.comparing.deadlines.extend_for_peers(self, self.comparing.turn.mono_s):
+    def _time_out(self) -> None:
+        if not self.has_listed or self.terms:
+            super()._time_out()
+        else:
             self._refuse_list()
 
     def _finish(self, reply: bytes) -> None:
@@ -386,7 +385,7 @@ class VerifiedWrite(WriteReply):
             self.comparing.turn.soon(partial(self._answer_in_new_ring, reply))
         else:
             batch.waiting.append((self.need, ReplyTo(partial(self._answer_in_new_ring, reply)), b""))
-            self.comparing.deadlines.watch(batch, self.comparing.turn.mono_s)
+            self.comparing.deadlines.watch_acks(batch, self.comparing.turn)
 
     def _finish(self, reply: bytes) -> None:
         """Answer, if no other node was primary meanwhile: equal records could be those of the other one.
@@ -405,7 +404,7 @@ class VerifiedWrite(WriteReply):
             self._end()
             self._await(batch, 0 if self._is_still_primary else self.need, reply)
             if batch.waiting:
-                self.comparing.deadlines.watch(batch, self.comparing.turn.mono_s)
+                self.comparing.deadlines.watch_acks(batch, self.comparing.turn)
 
     def _await(self, batch: Batch, need: int, reply: bytes, failure: bytes = b"") -> None:
         """Answer when there are `need` acknowledgements, and each datacenter has as many as were compared.

@@ -74,7 +74,7 @@ class Sender:
         self._send_batches(replica_set)
         replica_set.sent = batch
         self._replicate(replica_set, batch)
-        self.deadlines.watch(batch, self.turn.mono_s)
+        self.deadlines.watch_acks(batch, self.turn)
 
     def relay(self, origin: int, effects: Flat) -> None:
         """Pass on effects to the other racks of this datacenter: this node is the gateway."""
@@ -105,7 +105,7 @@ class Sender:
                 self._send(direct, replica_set, direct.effects, list(replica_set.everywhere()), [])
         for sent in (batch, direct):
             if sent.waiting:
-                self.deadlines.watch(sent, self.turn.mono_s)
+                self.deadlines.watch_acks(sent, self.turn)
 
     def _replicate(self, replica_set: ReplicaSet, batch: Batch) -> None:
         """Send a batch to the replicas in this datacenter, and to one gateway in each other one."""

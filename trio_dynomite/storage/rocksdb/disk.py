@@ -40,6 +40,7 @@ from trio_dynomite.storage.rocksdb.opening import BLOCK_BYTES, Opened, Tuning, o
 from trio_dynomite.storage.rocksdb.recent import RecentCells
 from trio_dynomite.storage.rocksdb.sparse import SparseBodies
 
+_LARGE_BYTES = 4 << 20
 _UNKNOWN = b"?"
 """Marks a key without pending changes; compared by identity."""
 _FEW = 64
@@ -98,6 +99,8 @@ class Disk:
         self.sequence: int = self.database.latest_sequence_number()
         """RocksDB's own count of all changes, over all runs."""
         self._last_bytes = 0
+        self.large_commit = (0, 0)
+        """The number and the bytes of the last commit whose sync may take long."""
         self.reopened = 0
         self.hollow: list[tuple[bytes, bytes]] = []
         """Large deleted ranges, whose disk space is freed by compacting them (`tidying.py`)."""
@@ -192,6 +195,8 @@ class Disk:
 
     def _committed_all(self) -> None:
         self.commits += 1
+        if self._last_bytes >= _LARGE_BYTES:
+            self.large_commit = self.commits, self._last_bytes
         self.sequence = self.database.latest_sequence_number()
         self.deferred.committed()
         for kept in self.kept:
