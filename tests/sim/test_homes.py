@@ -119,12 +119,19 @@ def test_the_patterns_of_sort_count_for_its_home(primaries):
     settle_homes(cluster)
     cluster.ask("a1", "RPUSH west e1 e2", "RPUSH within w1", "RPUSH free 1 2", "SET w1 v", "MSET e1 2 e2 1")
     cluster.wait(0.5)
+    script = ["EVAL", "return redis.call('SORT_RO', KEYS[1], 'BY', '*')", 1, "west"]
 
     for node, level in (("a1", "DC_ONE"), ("b1", "DC_QUORUM"), ("x1", "DC_QUORUM")):
         ask = cluster.connect(node, level).ask
-        assert "two home datacenters, dc1 and dc2" in ask("SORT west BY e*")
+        for request in (["SORT west BY e*"], ["MULTI", "SORT west GET e* STORE w2", "EXEC"]):
+            assert "two home datacenters, dc1 and dc2" in ask(*request)
+        for request in (["SORT west BY *"], ["MULTI", "SORT west BY * STORE w2", "EXEC"], [script]):
+            assert "a key whose home is dc2" in str(ask(*request))
         assert ask("SORT within BY nosort GET *") == ["v"]
         assert ask("SORT free BY e*") == ["2", "1"]
+    assert "a key whose home is dc2" in cluster.ask("b1", "SORT_RO west BY *")
+    assert cluster.connect("x1", "DC_ONE").ask("SORT_RO west BY *") == ["e2", "e1"]
+    assert cluster.ask("a1", "EXISTS w2") == 0
 
 
 def test_writes_are_refused_while_their_home_is_unreachable():

@@ -328,6 +328,7 @@ def _add_homes(coordinator: Coordinator) -> None:
             locks.participant.is_elsewhere = routing.is_elsewhere if is_binding else None
 
     cluster.members.table.on_map = on_map
+    coordinator.executor.why_not_in_sort = routing.why_not_in_sort
     cluster.conflicts.is_taken = lambda key: routing.homing.is_taken(key)
 
 

@@ -48,6 +48,10 @@ class Executor:
     """Called after each request, which may have taken long. Within one, the time stands still."""
     why_elsewhere: Callable[[Iterable[bytes]], bytes | None] | None = field(default=None, init=False)
     """As `HomeRouting.refusal`, while any key has its home elsewhere."""
+    why_not_in_sort: Callable[[Iterable[bytes]], str | None] = field(default=lambda names: None, init=False)
+    """As in `HomeRouting`."""
+    must_be_current: bool = field(default=False, init=False)
+    """Whether the running read is above `DC_ONE`, at which any datacenter may serve a key with a home."""
     is_in_transaction: bool = field(default=False, init=False)
     """Whether the native core runs the commands of one, and calls `keep_time` after them."""
     replica_set: ReplicaSet | None = field(default=None, init=False)
@@ -106,8 +110,8 @@ class Executor:
             if self.followed and not self.followed.keys().isdisjoint(spec.keys(args)):
                 return self._follow(spec, args, resp, replica_set)
         try:
-            if spec.more_keys is not None and replica_set is not None:
-                self._note_led_to(spec, args)
+            if spec.more_keys is not None:
+                self._follow_patterns(spec, args)
             if keyspace.wants_events and spec.write and not (spec.is_module or self._is_inner_script(spec)):
                 for key in spec.own_keys(args):
                     keyspace.expire_if_due(key, keyspace.now_ms)
@@ -124,12 +128,16 @@ class Executor:
         """Whether the request around it has named its keys. In its own arguments, they have no database."""
         return self._is_nested and "scripting" in spec.categories
 
-    def _note_led_to(self, spec: CommandSpec, args: list[bytes]) -> None:
+    def _follow_patterns(self, spec: CommandSpec, args: list[bytes]) -> None:
         """Note the keys of SORT's patterns, except those that only a storage server has: the command cannot
-        have read these, and their digests cannot be computed."""
+        have read these, and their digests cannot be computed. Raises CommandError if one has another home."""
         store, keys = self.keyspace.store, spec.all_keys(self.keyspace, args)
-        missing = set(store.missing(keys) if store.capabilities.is_remote else ())
-        self.note_found([key for key in keys if key not in missing])
+        needs_home = spec.write or self.must_be_current or not self._is_request
+        if needs_home and (refusal := self.why_not_in_sort(keys)):
+            raise CommandError(refusal)
+        if self.replica_set is not None:
+            missing = set(store.missing(keys) if store.capabilities.is_remote else ())
+            self.note_found([key for key in keys if key not in missing])
 
     def note_list(self, replica_sets: list[ReplicaSet]) -> None:
         """Note that the running script lists keys of its own replica set, and of these."""

@@ -190,7 +190,10 @@ def _router_of(
 ) -> Router:
     if not session.server.homes.concern(session):
         return session.server.coordinator.router
-    names = [name for spec, args in commands if spec and isinstance(args, list) for name in spec.keys(args)]
+    names_of = session.server.homes.names_of
+    names = [
+        one for spec, args in commands if spec and isinstance(args, list) for one in names_of(spec, args)
+    ]
     specs = [TRANSACTION, *[spec for spec, _ in requests]]
     return session.server.homes.router(session, specs, [*names, *[name for name, _ in watched]])
 

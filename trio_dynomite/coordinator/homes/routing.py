@@ -122,6 +122,15 @@ class HomeRouting:
         both = self.homing.now, self.homing.following or self.homing.now
         return all([homes.of(name) not in ("", self.here) for homes in both])
 
+    def why_not_in_sort(self, names: Iterable[bytes]) -> str | None:
+        """Return why a SORT that runs here must not read these keys."""
+        for name in filter(self.is_elsewhere, names if self.is_divided else ()):
+            return (
+                f"ERR this SORT runs in {self.here}, and a pattern leads to a key whose home is"
+                f" {self.homing.now.of(name)}; nothing was done. Give all keys of the command one home"
+            )
+        return None
+
     def why_not_in_script(self, names: Iterable[bytes]) -> str | None:
         """Return why a script that runs here must not use these keys."""
         for name in filter(self.is_elsewhere, names):

@@ -214,6 +214,7 @@ class Copies:
         keyspace = LockedKeyspace(self._store, clock, origin=clock.next(), rng=own.keyspace.rng)
         self._keyspace = keyspace
         self._executor = Noting(keyspace, counters=own.counters, log=own.log, on_failed=own.on_failed)
+        self._executor.why_not_in_sort, self._executor.must_be_current = own.why_not_in_sort, True
         self._executor.overdue, self._executor.keep_time = self.overdue, own.keep_time
 
     # Records

@@ -81,9 +81,9 @@ class QuorumRead(Comparison):
             self.terms = (
                 [self.quorums.term_of(self.replica_set)] if self.replica_set.may_list(self.level) else []
             )
-        executor.has_listed = False
+        executor.has_listed, executor.must_be_current = False, True
         read = executor.read(self.spec, self.args, self.resp, self.replica_set)
-        self.has_listed = executor.has_listed
+        self.has_listed, executor.must_be_current = executor.has_listed, False
         if self.has_listed and self.terms:
             self.terms += map(self.quorums.term_of, executor.listed_in_turn[self.replica_set])
         if executor.found or self.has_new_keys:
@@ -440,9 +440,9 @@ class Quorums:
     """Repeats a read that has met a lock, given its arguments and keys."""
 
     def is_leased(self, replica_set: ReplicaSet, spec: CommandSpec, level: Level) -> bool:
-        """Whether a read needs no comparison. A script may list the keys of other replica sets."""
+        """Whether a read needs no comparison. Scripts and SORT may find keys beyond the lease."""
         is_plain = level is Level.DC_QUORUM and spec is not TRY_READING and spec.name not in RUNS_SCRIPTS
-        return is_plain and self.leased.may_answer(replica_set)
+        return is_plain and spec.more_keys is None and self.leased.may_answer(replica_set)
 
     def read(
         self, replica_set: ReplicaSet, spec: CommandSpec, args: list[bytes], caller: Caller
