@@ -11,11 +11,11 @@ pytestmark = pytest.mark.slow
 def test_work_without_end_is_waited_for_only_up_to_the_bound(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(busy, "BUSY_MAX_S", 6.0)
     cluster = SimCluster.started("a1 b1 c1")
-    cluster.wait(1.0)
+    key = cluster.key_of("a1")
     cluster.work("a1", 60.0)
     began_s = cluster.now_s
 
-    assert cluster.ask("b1", "INCR almond") == 1
+    assert cluster.ask("b1", f"INCR {key}") == 1
     assert 6.0 < cluster.now_s - began_s < 7.5
 
 
