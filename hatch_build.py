@@ -28,6 +28,8 @@ from hatchling.builders.hooks.plugin.interface import BuildHookInterface
 SOURCES = Path(__file__).resolve().parent / "trio_dynomite" / "native"
 REFERENCE = Path(__file__).resolve().parent / "cluster.toml"
 """Has every setting; `trio-dynomite init` writes from it."""
+C_FILES = Path(__file__).resolve().parent / "build" / "c"
+"""A checkout keeps what Cython has written here, because the tests compile it again with sanitizers."""
 SUFFIX = sysconfig.get_config_var("EXT_SUFFIX")
 INCLUDE = sysconfig.get_path("include")
 WANTED = os.environ.get("TRIO_DYNOMITE_NATIVE")
@@ -55,7 +57,7 @@ class NativeCore(BuildHookInterface[BuilderConfig]):
         reason = folder / "missing.txt"
         reason.unlink(missing_ok=True)
         try:
-            build(folder)
+            build(folder, C_FILES if version == "editable" else None)
         except RuntimeError as error:
             if WANTED == "1":
                 self.app.abort(str(error))
@@ -97,8 +99,10 @@ def compiler() -> list[str]:
     return []
 
 
-def build(folder: Path) -> None:
-    """Compile the modules that are out of date into `folder`. Raises RuntimeError in the compiler's words."""
+def build(folder: Path, c_files: Path | None) -> None:
+    """Compile the modules that are out of date into `folder`. Raises RuntimeError in the compiler's words.
+
+    Cython runs only for those whose C is not in `c_files`."""
     if why := obstacle() or (None if compiler() else "there is no C compiler"):
         raise RuntimeError(why)
     import fcntl  # not every system has it
@@ -108,12 +112,12 @@ def build(folder: Path) -> None:
         # Of two installations at the same time, the second finds everything compiled.
         with suppress(OSError):  # some network file systems lock no directories
             fcntl.flock(lock, fcntl.LOCK_EX)
-        _build_stale(folder)
+        _build_stale(folder, c_files)
     finally:
         os.close(lock)
 
 
-def _build_stale(folder: Path) -> None:
+def _build_stale(folder: Path, c_files: Path | None) -> None:
     stale = {}
     for source in sorted(SOURCES.glob("*.pyx"), key=lambda path: path.stat().st_size, reverse=True):
         mark = checksum(source)
@@ -122,9 +126,17 @@ def _build_stale(folder: Path) -> None:
             stale[source] = mark.hex()
     cores = os.cpu_count() or 1
     with TemporaryDirectory(dir=folder) as work, ThreadPoolExecutor() as pool:
-        groups = [[*stale][core::cores] for core in range(min(cores, len(stale)))]
+        kept = c_files or Path(work)
+        kept.mkdir(parents=True, exist_ok=True)
+        in_c = {source: kept / f"{source.stem}-{mark}.c" for source, mark in stale.items()}
+        new = [source for source, path in in_c.items() if not path.exists()]
+        groups = [new[core::cores] for core in range(min(cores, len(new)))]
         list(pool.map(_to_c, groups, repeat(work)))
-        list(pool.map(_to_module, stale, stale.values(), repeat(work)))
+        for source in new:
+            for former in kept.glob(f"{source.stem}-*.c"):
+                former.unlink()
+            shutil.move(Path(work, f"{source.stem}.c"), in_c[source])
+        list(pool.map(_to_module, in_c.values(), repeat(work)))
         for made in Path(work).glob(f"*{SUFFIX}"):
             made.replace(folder / made.name)
 
@@ -146,9 +158,10 @@ def _to_c(sources: list[Path], work: str) -> None:
     _run([sys.executable, "-m", "cython", *CYTHON, "-o", ".", *map(str, sources)], work)
 
 
-def _to_module(source: Path, mark: str, work: str) -> None:
+def _to_module(in_c: Path, work: str) -> None:
+    name, mark = in_c.stem.split("-")
     flags = [*FLAGS, *shlex.split(os.environ.get("CFLAGS", "")), f"-Wl,--build-id=0x{mark}"]
-    _run([*compiler(), *flags, f"{source.stem}.c", "-o", f"{source.stem}{SUFFIX}"], work)
+    _run([*compiler(), *flags, str(in_c), "-o", f"{name}{SUFFIX}"], work)
 
 
 def _run(command: list[str], work: str) -> None:
@@ -166,4 +179,4 @@ def _summary(words: str) -> str:
 
 if __name__ == "__main__":
     Path(sys.argv[1]).mkdir(parents=True, exist_ok=True)
-    build(Path(sys.argv[1]))
+    build(Path(sys.argv[1]), C_FILES)
