@@ -7,11 +7,10 @@ Each is in a network namespace where this machine allows that; a second run, thr
 import os
 import subprocess
 import sys
-from pathlib import Path
 
 import pytest
 
-from tests.released import LATEST, check_out
+from tests.released import LATEST, code_of
 from tests.tidy.source import ROOT
 
 pytestmark = pytest.mark.integration
@@ -33,9 +32,9 @@ def torment(seconds: int, *options: str) -> str:
 
 @pytest.mark.needs("ip", "faketime")
 @pytest.mark.ends_within(SECONDS + AROUND_S + 10)
-def test_six_nodes_keep_their_consistency_guarantees_under_all_faults(tmp_path: Path) -> None:
-    """Two nodes of the second datacenter run the latest release, if this checkout has it."""
-    torment(SECONDS, *(["--released", str(tmp_path)] if check_out(LATEST, tmp_path) else []))
+def test_six_nodes_keep_their_consistency_guarantees_under_all_faults() -> None:
+    """Two nodes of the second datacenter run the latest release."""
+    torment(SECONDS, "--released", str(code_of(LATEST)))
 
 
 @pytest.mark.ends_within(SECONDS + AROUND_S + 10)

@@ -1,8 +1,6 @@
-"""Clusters of the last release are upgraded node by node. Older ones pass through it, or stop all nodes."""
+"""Clusters since 0.3.0 are upgraded node by node. Older ones pass through 0.3.0, or stop all nodes."""
 
-from collections.abc import Callable
 from contextlib import ExitStack
-from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -14,26 +12,13 @@ from tests.integration.cluster import EACH, ONE, QUORUM, Writers, assert_kept, c
 from tests.integration.conftest import MakeCluster
 from tests.integration.released_data import ENGINES, READS, WRITES, sections
 from tests.integration.seeded import SeededNodes, seed
-from tests.released import FIRST, LATEST, SECOND, check_out, run_released
+from tests.released import FIRST, LATEST, SECOND, THIRD, code_of, run_released
+from trio_dynomite import __version__
 from trio_dynomite.testing.local import LocalCluster, LocalNode, wait_until
 
 pytestmark = pytest.mark.integration
-Code = Callable[[str], Path]
 OLDER = [FIRST, SECOND]
 WAY = "upgrade all nodes to 0.3.0 first"
-
-
-def code_of(commit: str, tmp_path_factory: pytest.TempPathFactory) -> Path:
-    directory = tmp_path_factory.mktemp("released")
-    if not check_out(commit, directory):
-        pytest.skip(f"commit {commit} is not in this checkout")
-    return directory
-
-
-@pytest.fixture(scope="module")
-def code(tmp_path_factory: pytest.TempPathFactory) -> Code:
-    """Returns the directory of a release's code."""
-    return cache(lambda commit: code_of(commit, tmp_path_factory))
 
 
 def run_this(node: LocalNode) -> None:
@@ -56,21 +41,21 @@ def upgrade(cluster: LocalCluster, writers: Writers, directory: Path | None = No
 
 
 def is_released(node: LocalNode) -> bool:
-    return "acl_access_denied_db" not in node.info("stats")
+    return node.info("server")["trio_dynomite_version"] != __version__
 
 
 @pytest.mark.parametrize("commit", OLDER)
-def test_rolling_upgrade_through_the_last_release_loses_nothing(
-    make_cluster: MakeCluster, code: Code, commit: str
+def test_rolling_upgrade_through_the_third_release_loses_nothing(
+    make_cluster: MakeCluster, commit: str
 ) -> None:
     cluster = make_cluster(start=False)
     for node in cluster:
-        run_released(node, code(commit))
+        run_released(node, code_of(commit))
     cluster.start()
 
     # The first release can lose writes at DC_ONE when it is stopped.
     with Writers([*cluster], QUORUM) as writers:
-        upgrade(cluster, writers, code(LATEST))
+        upgrade(cluster, writers, code_of(THIRD))
         assert all(map(is_released, cluster))
         upgrade(cluster, writers)
 
@@ -83,12 +68,12 @@ def test_rolling_upgrade_through_the_last_release_loses_nothing(
 
 @pytest.mark.parametrize("restarted", [0, 2], ids="{} restarted with the edit".format)
 def test_rolling_upgrade_finishes_an_edit_and_loses_nothing(
-    make_cluster: MakeCluster, code: Code, tmp_path: Path, restarted: int
+    make_cluster: MakeCluster, tmp_path: Path, restarted: int
 ) -> None:
     """The edit exchanges the ranges of the two nodes in the first rack."""
     cluster = make_cluster({"dc1": [2, 1, 1]}, sections("rocksdb", tmp_path), start=False)
     for node in cluster:
-        run_released(node, code(LATEST))
+        run_released(node, code_of(THIRD))
     cluster.start()
     first, second, *others = cluster
     ring, file = first.info("dynomite")["ring"], cluster.directory / "cluster.toml"
@@ -113,11 +98,11 @@ def test_rolling_upgrade_finishes_an_edit_and_loses_nothing(
 
 @pytest.mark.parametrize(("commit", "engine"), [(FIRST, "memory"), (SECOND, "rocksdb")])
 def test_older_node_is_refused_until_all_are_upgraded_and_no_key_is_lost(
-    make_cluster: MakeCluster, code: Code, tmp_path: Path, commit: str, engine: str
+    make_cluster: MakeCluster, tmp_path: Path, commit: str, engine: str
 ) -> None:
     cluster = make_cluster({"dc1": [1, 1, 1]}, sections(engine, tmp_path), start=False)
     for node in cluster:
-        run_released(node, code(commit))
+        run_released(node, code_of(commit))
     cluster.start()
     early, older, _ = cluster
     keys = [f"key:{number}" for number in range(50)]
@@ -142,14 +127,14 @@ def test_older_node_is_refused_until_all_are_upgraded_and_no_key_is_lost(
 
     for node in cluster:
         with client(node, QUORUM) as connected:
-            assert connected.mget([*keys, "meanwhile"]) == [key.encode() for key in [*keys, "meanwhile"]]
+            assert connected.mget([*keys, "meanwhile"]) == [key.encode_of() for key in [*keys, "meanwhile"]]
 
 
 @pytest.mark.parametrize("is_seed_older", [True, False])
-def test_older_seed_or_asking_node_is_refused(code: Code, tmp_path: Path, is_seed_older: bool) -> None:
+def test_older_seed_or_asking_node_is_refused(tmp_path: Path, is_seed_older: bool) -> None:
     with SeededNodes(tmp_path) as seeded:
         first, second = seeded.lay_out("node1", "rack1"), seeded.lay_out("node2", "rack2")
-        run_released(first if is_seed_older else second, code(SECOND))
+        run_released(first if is_seed_older else second, code_of(SECOND))
         seeded.configure(first.name, seed(first)).start()
         first.wait_ready()
 
@@ -159,11 +144,11 @@ def test_older_seed_or_asking_node_is_refused(code: Code, tmp_path: Path, is_see
         assert "peer.up" not in first.log_text() + second.log_text()
 
 
-def test_seeds_of_the_last_release_and_of_this_one_answer_each_other(code: Code, tmp_path: Path) -> None:
+def test_seeds_of_the_third_release_and_of_this_one_answer_each_other(tmp_path: Path) -> None:
     with SeededNodes(tmp_path) as seeded:
         first, second, third = (seeded.lay_out(f"node{number}", f"rack{number}") for number in (1, 2, 3))
-        run_released(first, code(LATEST))
-        run_released(third, code(LATEST))
+        run_released(first, code_of(THIRD))
+        run_released(third, code_of(THIRD))
 
         seeded.configure(first.name, seed(first)).start()
         first.wait_ready()
@@ -179,13 +164,13 @@ def test_seeds_of_the_last_release_and_of_this_one_answer_each_other(code: Code,
 
 
 @pytest.mark.parametrize("engine", ENGINES)
-@pytest.mark.parametrize("commit", [SECOND, LATEST])
+@pytest.mark.parametrize("commit", [SECOND, THIRD, LATEST])
 def test_data_of_later_releases_opens_whole(
-    make_cluster: MakeCluster, code: Code, commit: str, tmp_path: Path, engine: str
+    make_cluster: MakeCluster, commit: str, tmp_path: Path, engine: str
 ) -> None:
     cluster = make_cluster({"dc1": [1]}, sections(engine, tmp_path), start=False)
     node = cluster["node1"]
-    run_released(node, code(commit))
+    run_released(node, code_of(commit))
     cluster.start()
     for request in [*WRITES, ["COPY", "list", "copy", "DB", 3]]:
         assert not isinstance(node.command(*request), Exception), request
@@ -203,9 +188,10 @@ def test_data_of_later_releases_opens_whole(
     assert node.info("dynomite")["data_id"] == before["data_id"]
 
 
-def test_pipelines_go_through_nodes_of_both_versions(make_cluster: MakeCluster, code: Code) -> None:
+@pytest.mark.parametrize("commit", [THIRD, LATEST])
+def test_pipelines_go_through_nodes_of_both_versions(make_cluster: MakeCluster, commit: str) -> None:
     cluster = make_cluster(start=False)
-    run_released(cluster["node2"], code(LATEST))
+    run_released(cluster["node2"], code_of(commit))
     cluster.start()
     keys = [key_led_by(cluster, node, word) for node in cluster for word in "abc"]
 
@@ -223,19 +209,17 @@ def test_pipelines_go_through_nodes_of_both_versions(make_cluster: MakeCluster, 
             pipeline = connected.pipeline(transaction=False)
             for key in keys:
                 pipeline.set(key, key).get(key)
-            assert pipeline.execute() == [answer for key in keys for answer in (True, key.encode())]
+            assert pipeline.execute() == [answer for key in keys for answer in (True, key.encode_of())]
 
     with ExitStack() as stack:
         clients = [stack.enter_context(client(node)) for node in cluster]
-        assert scanned(clients) >= {key.encode() for key in keys}
+        assert scanned(clients) >= {key.encode_of() for key in keys}
 
 
-def test_homes_wait_for_the_upgrade_and_the_strongest_level_keeps_working(
-    make_cluster: MakeCluster, code: Code
-) -> None:
+def test_homes_wait_for_the_upgrade_and_the_strongest_level_keeps_working(make_cluster: MakeCluster) -> None:
     cluster = make_cluster({"dc1": [1, 1], "dc2": [1, 1]}, {"admin": {"open_changes": True}}, start=False)
     for name in ("node1", "node2"):
-        run_released(cluster[name], code(LATEST))
+        run_released(cluster[name], code_of(THIRD))
     cluster.start()
 
     with client(cluster["node3"], EACH) as connected:
@@ -259,14 +243,12 @@ def scanned(clients: list[Any]) -> set[bytes]:
     raise AssertionError("the scan does not end")
 
 
-def test_one_rolling_restart_upgrades_nodes_and_enables_secret_and_tls(
-    make_cluster: MakeCluster, code: Code
-) -> None:
+def test_one_rolling_restart_upgrades_nodes_and_enables_secret_and_tls(make_cluster: MakeCluster) -> None:
     """Each gets the new version, the secret and TLS with its restart; nobody refuses the released ones."""
     cluster = make_cluster(start=False)
     certify(cluster)
     for node in cluster:
-        run_released(node, code(LATEST))
+        run_released(node, code_of(LATEST))
     cluster.start()
     cluster.configure({"peers": {"secret": "a secret of nodes", "tls": "all", "strict": False}})
     with Writers([*cluster], QUORUM) as writers:

@@ -5,7 +5,6 @@ Ends with 1 if a client does not work or could not be run."""
 import argparse
 import os
 import sys
-import tempfile
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
@@ -82,12 +81,11 @@ def main() -> int:
     options = parse()
     names = options.clients or list(CLIENTS)
     modes = [MODES[name] for name in options.mode or COLUMNS]
-    with tempfile.TemporaryDirectory() as directory:
-        release = Path(directory) if options.release else None
-        if release and not check_out(options.release, release):
-            sys.exit(f"This checkout has no commit {options.release}.")
-        commands = install(names)
-        columns = [column(mode, commands, release) if commands else {} for mode in modes]
+    release = check_out(options.release) if options.release else None
+    if options.release and not release:
+        sys.exit(f"This checkout has no commit {options.release}.")
+    commands = install(names)
+    columns = [column(mode, commands, release) if commands else {} for mode in modes]
     rows = [row(name, columns) for name in names]
     print(pages.table(["Client", *(mode.title for mode in modes)], rows), end="")
     if options.write:
