@@ -138,7 +138,8 @@ class Writers:
     """
 
     nodes: list[LocalNode]
-    level: str = QUORUM
+    level: str | None = QUORUM
+    """None for that of the cluster."""
     counters: int = 5
     acknowledged: dict[str, bytes] = field(factory=dict)
     counted: dict[str, int] = field(factory=dict)
