@@ -65,6 +65,19 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
             need(name)
 
 
+@pytest.hookimpl(tryfirst=True)
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+    """Give the mark `thorough` to the cases of a `sampled` test that the short run leaves out."""
+    seen = set()
+    for item in items:
+        if mark := item.get_closest_marker("sampled"):
+            test, _, case = item.nodeid.partition("[")
+            is_taken = any([word in case for word in mark.args]) if mark.args and case else test not in seen
+            seen.add(test)
+            if not is_taken:
+                item.add_marker("thorough")
+
+
 def pytest_sessionstart() -> None:
     """Nearly all that pytest imports and collects will stay, so a search for garbage is wasted."""
     gc.disable()

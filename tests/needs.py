@@ -1,12 +1,11 @@
 """Programs that tests need beside `.venv`. Under `./test`, the first test that needs one installs it.
 
-A test calls `need("memcached")`, or has the mark `needs("memcached")`. `python -m tests.needs` installs all.
+A test calls `need("memcached")`, or has the mark `needs("memcached")`.
 """
 
 import fcntl
 import os
 import subprocess
-import sys
 from functools import cache
 from pathlib import Path
 from shutil import which
@@ -43,10 +42,17 @@ _NEEDS = {
     "node-clients": ("tests/integration/node/node_modules/.installed", "sh scripts/node.sh"),
 }
 """Where each program is, and the command that installs it. That does nothing if all is up to date."""
+_SMALL = ("cc", "curl", "openssl", "redis-cli", "redis-server", "memcached", "python-clients")
+LARGE = [name for name in _NEEDS if name not in _SMALL]
+"""Only tests with the mark `thorough` may need these, so the short run does not install them."""
+INSTALL, EVERYTHING, SMALL_ONLY = "INSTALL_NEEDS", "1", "small"
+"""The variable that lets tests install programs, and its values."""
 
 
 def need(name: str) -> str:
     """The path of a program, without which the test cannot run."""
+    if name in LARGE and _ENVIRONMENT.get(INSTALL) == SMALL_ONLY:
+        pytest.fail(f"the short run does not install {name}: give this test the mark thorough")
     return _found(name) or missing(f"{name} is not installed: {_NEEDS[name][1]}")
 
 
@@ -59,7 +65,7 @@ def missing(reason: str) -> NoReturn:
 
 @cache
 def _found(name: str) -> str | None:
-    if _ENVIRONMENT.get("INSTALL_NEEDS") == "1" and not _install(name):
+    if _ENVIRONMENT.get(INSTALL) in (EVERYTHING, SMALL_ONLY) and not _install(name):
         return None
     place = _NEEDS[name][0]
     if "/" in place:
@@ -73,8 +79,3 @@ def _install(name: str) -> bool:
         command = _NEEDS[name][1]
         done = subprocess.run(command, shell=True, cwd=_ROOT, env=_ENVIRONMENT, stdin=subprocess.DEVNULL)
         return done.returncode == 0
-
-
-if __name__ == "__main__":
-    absent = [name for name in _NEEDS if not _install(name)]
-    sys.exit(f"Not installed, so their tests are skipped: {', '.join(absent)}" if absent else 0)

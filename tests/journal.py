@@ -1,0 +1,93 @@
+"""A plugin for pytest that notes what became of each test, and its CPU time with all child processes.
+
+`./test` reads this journal for its summary, and for the tests that have failed. All of its processes append.
+"""
+
+import json
+import os
+import time
+from collections.abc import Sequence
+from pathlib import Path
+from typing import NamedTuple
+
+import pytest
+
+PATH = Path(__file__).parents[1] / "build" / "journal.jsonl"
+PASSED, FAILED, LEFT_OUT = "passed", "failed", "left out"
+_TICKS_A_SECOND = os.sysconf("SC_CLK_TCK")
+
+
+class Entry(NamedTuple):
+    """A test, the import of a file of tests, or another check."""
+
+    part: str
+    test: str
+    outcome: str
+    cpu_s: float = 0.0
+
+
+def write(*entries: Entry) -> None:
+    PATH.parent.mkdir(exist_ok=True)
+    with PATH.open("ab", buffering=0) as file:  # one call, so that no other process comes between
+        file.write("".join([f"{json.dumps(entry)}\n" for entry in entries]).encode())
+
+
+def read() -> list[Entry]:
+    lines = PATH.read_text(encoding="utf-8").splitlines() if PATH.exists() else []
+    return [Entry(*json.loads(line)) for line in lines]
+
+
+def cpu_s() -> float:
+    """The CPU time of this process and of all its descendants, whether they still run or not."""
+    times = os.times()
+    return time.process_time() + times.children_user + times.children_system + _of_children("self")
+
+
+def _of_children(pid: str) -> float:
+    total = 0.0
+    try:
+        for thread in os.listdir(f"/proc/{pid}/task"):
+            for child in Path(f"/proc/{pid}/task/{thread}/children").read_text().split():
+                fields = Path(f"/proc/{child}/stat").read_text().rpartition(")")[2].split()
+                total += sum(map(int, fields[11:15])) / _TICKS_A_SECOND + _of_children(child)
+    except OSError:  # it has just ended, and the next call finds its time with its parent
+        pass
+    return total
+
+
+class Recorder:
+    """The hooks of one process."""
+
+    def __init__(self, part: str) -> None:
+        self._part, self._noted_s = part, cpu_s()
+        self._has_failed = False
+
+    def _note(self, test: str, has_failed: bool) -> None:
+        used_s = max(cpu_s() - self._noted_s, 0)
+        self._noted_s += used_s
+        write(Entry(self._part, test, FAILED if has_failed else PASSED, round(used_s, 3)))
+
+    def pytest_collectreport(self, report: pytest.CollectReport) -> None:
+        if report.nodeid.endswith(".py") and not hasattr(report, "node"):
+            self._note(report.nodeid, report.failed)
+
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        if hasattr(report, "node"):  # from a worker of xdist, which has noted it unless it has crashed
+            if report.when not in ("setup", "call", "teardown"):
+                write(Entry(self._part, report.nodeid, FAILED))
+            return
+        self._has_failed |= report.failed
+        if report.when == "teardown":
+            self._note(report.nodeid, self._has_failed)
+            self._has_failed = False
+
+    def pytest_deselected(self, items: Sequence[pytest.Item]) -> None:
+        write(*[Entry(self._part, item.nodeid, LEFT_OUT) for item in items])
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--part", required=True, help="the name under which the journal has these tests")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    config.pluginmanager.register(Recorder(config.getoption("part")))
