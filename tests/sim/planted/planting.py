@@ -18,7 +18,8 @@ SEEDS_MAX = int(os.environ.get("PLANTED_SEEDS", "250"))
 def find(name: str, kind: str, known: int) -> None:
     """Fail unless a storm of this kind, or a random `story`, finds what was planted.
 
-    `known` is a seed that found it, and spares the search, until the code under test changes the storm."""
+    `known` is a seed that found it, and spares the search, until the code under test changes the storm.
+    `./test -s tests/sim/planted` prints the seeds of today."""
     for seed in (known, *range(SEEDS_MAX)):
         if _is_found(kind, seed):
             print(f"{name}: found by {kind} {seed}")

@@ -114,7 +114,7 @@ def miss_the_batch(patch: pytest.MonkeyPatch) -> None:
         (delete_a_key_before_the_command_is_repeated, 2),
         (append_without_a_limit, 2),
         (add_a_pause_twice, 0),
-        (miss_the_batch, 11),
+        (miss_the_batch, 2),
     ],
 )
 def test_fault_of_the_core_is_found(plant: Plant, known: int, monkeypatch: pytest.MonkeyPatch) -> None:

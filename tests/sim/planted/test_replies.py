@@ -57,12 +57,12 @@ def overtake(patch: pytest.MonkeyPatch) -> None:
 @pytest.mark.parametrize(
     ("plant", "known"),
     [
-        (read_any_copy_under_watch, 3),
+        (read_any_copy_under_watch, 9),
         (put_nothing_back, 9),
-        (tell_what_nobody_acknowledged, 8),
+        (tell_what_nobody_acknowledged, 20),
         (leave_half_of_a_script, 1),
         (follow_nobody, 3),
-        (overtake, 36),
+        (overtake, 0),
     ],
 )
 def test_a_false_reply_is_found(plant: Plant, known: int, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -60,9 +60,9 @@ def count_on_a_base_of_ones_own(patch: pytest.MonkeyPatch) -> None:
 @pytest.mark.parametrize(
     ("plant", "checker", "known"),
     [
-        (guard_nothing, "Appends", 8),
+        (guard_nothing, "Appends", 1),
         (guard_nothing, "Bank", 5),
-        (guard_nothing, "Stages", 6),
+        (guard_nothing, "Stages", 1),
         (guard_nothing, "Restarted", 6),
         (keep_overruled_writes, None, 5),
         (hold_no_records, None, 5),
