@@ -522,7 +522,7 @@ def test_exception_in_the_native_core_disconnects_only_its_client(monkeypatch: p
     subject = NativeSubject(True)
     assert subject.server.native is not None
     errors: list[Exception] = []
-    subject.server.native.on_error = errors.append
+    subject.server.on_error = errors.append
     other, wire = subject.connect(), subject.connect()
     asked(subject, wire, "PING")
     monkeypatch.setattr("trio_dynomite.server.native.lookup", lambda args: 1 / 0)

@@ -32,10 +32,10 @@ def make_hub(
             hub.begin()
 
     coordinator.look_at_clock, hub.between = look_at_clock, coordinator.keep_time
+    raw.server.on_error = on_error
     if native is not None:
         from trio_dynomite.native.poll import Loop  # compiled, or not
 
-        native.on_error = on_error
         hub.quick = Loop(native.core, lambda: coordinator.set_time(*read_clocks()), native.fail)
     return hub
 

@@ -70,10 +70,6 @@ _LATE = 1 / 8
 out. That costs more, so a node that is merely busy must not get there."""
 
 
-def _fail(error: Exception) -> None:
-    raise error
-
-
 @define(eq=False)
 class NativeServer:
     """The core of one node."""
@@ -81,8 +77,6 @@ class NativeServer:
     core: Core
     server: Server
     bundles: Bundles
-    on_error: Callable[[Exception], None] = _fail
-    """Called with an exception from a client's request. Its connection is closed, and the turn continues."""
     on_items: Callable[[bytes, int], None] = lambda verb, count: None
     """Counts requests of memcached's clients."""
     _ring: Ring | None = field(default=None, init=False)
@@ -133,7 +127,7 @@ class NativeServer:
 
     def fail(self, session: Paced, error: Exception) -> None:
         """Report an exception from a client's request, and close its connection."""
-        self.on_error(error)
+        self.server.on_error(error)
         session.pipe.close("internal error")
 
     def offer(self, session: Paced, client: Client) -> None:

@@ -263,9 +263,10 @@ class Paced(Outbox):
             self._run_backlog()
         except Exception as error:
             self.pipe.close("internal error")  # later replies would be taken for the missing ones
-            if not isinstance(error, UnreadableError):
-                raise
-            self.server.coordinator.store.health.on_unreadable(error)
+            if isinstance(error, UnreadableError):
+                self.server.coordinator.store.health.on_unreadable(error)
+            else:
+                self.server.on_error(error)
             return
         self._end_in_error()
         if self._keeps_back and not self._backlog.is_put_off and self.client is not None:

@@ -65,6 +65,10 @@ Gate = Callable[[Session, CommandSpec, list[bytes]], str | None]
 """Of a session in mode GATED: why it may not run this, or None when it may."""
 
 
+def _fail(error: Exception) -> None:
+    raise error
+
+
 @define(eq=False, repr=False)
 class Server:
     """All clients of one node."""
@@ -126,6 +130,8 @@ class Server:
     """Sends changes of users to the other nodes, and calls its argument when they have them."""
     rewrite: Callable[[Callable[[bytes], None]], None] | None = None
     """CONFIG REWRITE: writes the configuration file, and calls what it is given with the reply."""
+    on_error: Callable[[Exception], None] = _fail
+    """Called with an exception from a client's request. Its connection is closed, and the turn continues."""
     set_log_level: Callable[[str], None] = lambda level: None
     """Takes a level as `--log-level` does."""
     gate: Gate = permission.refusal

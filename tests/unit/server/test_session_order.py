@@ -29,6 +29,19 @@ def test_replies_wait_behind_a_delayed_one(stage: Stage) -> None:
     assert stage.say(PING) == PONG
 
 
+def test_mistake_in_a_delayed_command_costs_only_its_connection(stage: Stage, monkeypatch) -> None:
+    server, mistakes = stage.subject.server, []
+    server.on_error = mistakes.append
+    stage.session.put_off(0)
+    stage.session.received(b"PING\r\n")
+    monkeypatch.setattr(type(stage.session), "_run", lambda self, commands: 1 / 0)
+
+    assert stage.turn() == b""
+
+    assert [type(mistake) for mistake in mistakes] == [ZeroDivisionError]
+    assert stage.pipe.closed_for == "internal error"
+
+
 def test_replies_that_come_in_another_order_are_put_in_order(stage: Stage) -> None:
     one, two, three = (stage.key_led_by(name) for name in ("n2", "n3", "n2"))
     stage.say(("SET", one, "1"), ("SET", two, "2"), ("APPEND", three, "3"))
