@@ -1,6 +1,6 @@
 """Typed messages have the bytes of the released versions.
 
-`released_frames.txt` has frames of commits 538522e and 6469675, without their lengths: most were recorded in
+`released_frames.txt` has frames of the releases, without their lengths: most were recorded in
 running clusters. Each is followed by its meaning. Add lines for new messages; never change the bytes."""
 
 from pathlib import Path
