@@ -60,8 +60,6 @@ class AdminTask:
     async def run(self) -> None:
         """Serve until cancelled."""
         self.observer.server.troubles.reasons["admin_port_closed"] = lambda: "; ".join(self._closed.values())
-        if self.backups is not None:
-            self.observer.server.troubles.reasons |= self.backups.reasons()
         async with trio.open_nursery() as ports:
             for port in self.ports:
                 ports.start_soon(self._serve, port)

@@ -96,6 +96,8 @@ class ClusterBackups:
     def reasons(self) -> dict[str, Callable[[], str]]:
         """Return checks for `Troubles.reasons`."""
         return {
+            "cluster_backup_fails": self.why_failing,
+            "cluster_backup_old": self.why_old,
             "destination_missing": lambda: destination_warning(self.settings.backup) or "",
             "destination_awaited": self._why_waiting,
             "restore_unfinished": UnfinishedRestore(self.sender.coordinator).backup,

@@ -54,6 +54,7 @@ from trio_dynomite.coordinator.replication.quorum import Quorums
 from trio_dynomite.coordinator.replication.receiving import Receiver
 from trio_dynomite.coordinator.replication.reply_log import ReplyLog
 from trio_dynomite.coordinator.replication.sending import Sender
+from trio_dynomite.coordinator.replication.synced import Disks
 from trio_dynomite.coordinator.replication.tails import UncommittedTails
 from trio_dynomite.coordinator.replication.terms import TERMS, Terms
 from trio_dynomite.coordinator.replication.uncommitted import UncommittedWrites
@@ -125,8 +126,9 @@ def _add_writing(coordinator: Coordinator, overrule: Callable[[ReplicaSet], None
     )
     coordinator.disk = FullDisk(roster, sender, eviction, coordinator.counters)
     coordinator.memory = FullMemory(roster, eviction)
+    disks = Disks(roster, table, coordinator.broadcasts, coordinator.parking)
     coordinator.acknowledgements = Acknowledgements(
-        coordinator.node, turn, table, coordinator.broadcasts, coordinator.parking
+        coordinator.node, turn, table, coordinator.broadcasts, coordinator.parking, disks
     )
 
 
@@ -181,7 +183,7 @@ def _add_requests(coordinator: Coordinator) -> None:
         comparing, executor, forwarder, long_replies, coordinator.messages, leased
     )
     coordinator.blocking = router.blocking = blocking
-    coordinator.written_keys = router.written_keys = written
+    coordinator.written_keys = router.written_keys = eviction.written = written
     coordinator.forwarder = router.forwarder = forwarder
     router.long_restores = LongRestores(forwarder)
 

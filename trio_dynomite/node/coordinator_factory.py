@@ -24,7 +24,6 @@ from trio_dynomite.coordinator.coordinator import Coordinator
 from trio_dynomite.coordinator.limits.deadlines import Deadlines
 from trio_dynomite.coordinator.limits.load import Load
 from trio_dynomite.coordinator.replication.read_repair import ReadRepair
-from trio_dynomite.coordinator.replication.synced import Disks
 from trio_dynomite.data.stamp import HybridClock
 from trio_dynomite.membership.member import Member
 from trio_dynomite.membership.settings import GossipSettings
@@ -121,18 +120,8 @@ def build_coordinator(
         coordinator.router.read_repair = ReadRepair(
             coordinator.quorums.comparing, rng, settings.repair.read_chance
         )
-    _connect_storage(coordinator, settings)
+    coordinator.eviction.configure(limit=settings.limits.max_memory, policy=settings.memory_policy)
     return coordinator
-
-
-def _connect_storage(coordinator: Coordinator, settings: Settings) -> None:
-    """Set up what counts the disks that have a write, and the memory and uses of keys."""
-    roster, eviction = coordinator.roster, coordinator.eviction
-    coordinator.acknowledgements.disks = Disks(
-        roster, coordinator.table, coordinator.broadcasts, coordinator.parking
-    )
-    eviction.written = coordinator.written_keys
-    eviction.configure(limit=settings.limits.max_memory, policy=settings.memory_policy)
 
 
 def _make_coordinator(roster: Roster, known: dict[str, Member], settings: Settings) -> Coordinator:

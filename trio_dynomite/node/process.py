@@ -180,8 +180,7 @@ class NodeProcess:
         folder = store_factory.folder_of(settings, f"{self.name}.sending")
         sender = Sender(coordinator, self._turn, saver, folder, settings.backup.rate)
         self.cluster_backups = backups = ClusterBackups(settings, sender, log_event)
-        self.server.troubles.reasons["cluster_backup_fails"] = backups.why_failing
-        self.server.troubles.reasons["cluster_backup_old"] = backups.why_old
+        self.server.troubles.reasons |= backups.reasons()
         self.server.backup_time = backups.newest_s
 
     def _make_storage(self) -> StorageSession | None:

@@ -143,12 +143,7 @@ class Connection:
                 self._require(self._waiting, f"no request gets a second reply, such as {reply!r}")
                 self._due -= 1
                 self._waiting.popleft()(reply)
-        if (
-            self.is_open
-            and not self.unsent
-            and not (self.node.is_paused or self.node._busy)
-            and self.session.is_idle
-        ):
+        if self.is_open and not self.unsent and not self.node.is_stalled and self.session.is_idle:
             self._require(self._due <= 0, f"every request gets a reply, but {self._due} have none")
             self._require(not self._is_held, "a connection is read again when it has all its replies")
 

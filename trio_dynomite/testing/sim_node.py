@@ -330,6 +330,11 @@ class SimNode:
         self.is_paused = False
         self._catch_up()
 
+    @property
+    def is_stalled(self) -> bool:
+        """Whether its turns wait, because it is paused or busy."""
+        return self.is_paused or bool(self._busy)
+
     def keep_busy(self, seconds: float, *, shuffles: bool = False) -> None:
         """Let events wait for a moment, as a long turn does."""
 
@@ -405,8 +410,13 @@ class SimNode:
         """Handle bytes from a client. As in the loop around the native core, a free client's requests run
         before the turn begins."""
         native, client = self.front.native, session.client
-        is_awake = self.is_up and not (self.is_paused or self._busy)
-        if is_awake and native is not None and client is not None and native.core.may_serve(client):
+        if (
+            self.is_up
+            and not self.is_stalled
+            and native is not None
+            and client is not None
+            and native.core.may_serve(client)
+        ):
             while not native.core.serve(client, data, *self._now()):
                 self.coordinator.set_time(*self._now())
             self.turn(lambda: None)
@@ -417,7 +427,7 @@ class SimNode:
         """Run `act` in a turn, and schedule further turns for the remaining work."""
         if not self.is_up:
             return
-        if self.is_paused or self._busy:
+        if self.is_stalled:
             self._waiting.append(act)
             return
         raw = self.raw

@@ -98,7 +98,7 @@ class Acknowledgements:
     table: RoutingTable
     broadcasts: Broadcasts
     parking: Parking
-    disks: Disks = field(init=False)
+    disks: Disks
     waiting: dict[object, Waiting] = field(factory=dict)
     """By client. One that is removed gets no answer."""
     on_primary_failed: Callable[[], None] = lambda: None
