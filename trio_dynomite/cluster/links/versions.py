@@ -1,4 +1,4 @@
-"""Refuse nodes that are older than the last release.
+"""Refuse nodes that are older than 0.3.0.
 
 Every connection begins with one of four greetings, and both ends check the one that they get. So all other
 code may take for granted what 0.3.0 can do. The peer protocol cannot show the age: all releases speak 2.
