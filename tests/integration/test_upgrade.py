@@ -127,7 +127,7 @@ def test_older_node_is_refused_until_all_are_upgraded_and_no_key_is_lost(
 
     for node in cluster:
         with client(node, QUORUM) as connected:
-            assert connected.mget([*keys, "meanwhile"]) == [key.encode_of() for key in [*keys, "meanwhile"]]
+            assert connected.mget([*keys, "meanwhile"]) == [key.encode() for key in [*keys, "meanwhile"]]
 
 
 @pytest.mark.parametrize("is_seed_older", [True, False])
@@ -209,11 +209,11 @@ def test_pipelines_go_through_nodes_of_both_versions(make_cluster: MakeCluster, 
             pipeline = connected.pipeline(transaction=False)
             for key in keys:
                 pipeline.set(key, key).get(key)
-            assert pipeline.execute() == [answer for key in keys for answer in (True, key.encode_of())]
+            assert pipeline.execute() == [answer for key in keys for answer in (True, key.encode())]
 
     with ExitStack() as stack:
         clients = [stack.enter_context(client(node)) for node in cluster]
-        assert scanned(clients) >= {key.encode_of() for key in keys}
+        assert scanned(clients) >= {key.encode() for key in keys}
 
 
 def test_homes_wait_for_the_upgrade_and_the_strongest_level_keeps_working(make_cluster: MakeCluster) -> None:
