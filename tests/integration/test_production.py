@@ -25,15 +25,15 @@ def machines(reader: Reader, port: int) -> Iterator[None]:
         for number, folder in enumerate(FOLDERS, 1):
             stack.enter_context(reader.running(f"{reader.take('trio-dynomite')} --node node{number}", folder))
         wait_until(lambda: listens(port), "the first node is ready")
-        wait_until(lambda: is_settled(reader), "each node is primary for its share")
+        wait_until(lambda: is_settled(reader), "the first node is primary")
         yield
 
 
 def is_settled(reader: Reader) -> bool:
-    """Exit code 0 comes earlier: while a node syncs, and before it takes over its share."""
+    """Exit code 0 comes earlier: while a node syncs, and before the first takes over."""
     words = reader.take("status --at").split()[1:]
     said = forking.run(*words, "--color", "always", cwd=reader.path, env=reader.environment).stdout
-    return "All 3 nodes are serving" in said and said.count(" 33%") == len(HOSTS)
+    return "All 3 nodes are serving" in said and "100%" in said
 
 
 def test_three_machines_keep_a_write_through_a_stop_of_all(tmp_path: Path, hold_ports: HoldPorts) -> None:

@@ -82,7 +82,7 @@ def text(setup: Setup) -> str:
     ]
     if setup.nodes > 1:  # with seeds, a new node that is alone would refuse quorums until it meets another
         parts.append("seeds = [] # lets nodes join and leave later\n")
-    if setup.purpose == QUEUE and 1 < setup.nodes <= COPIES:
+    if 1 < setup.nodes <= COPIES:  # across shards, a large transaction outlasts the timeouts of libraries
         parts.append('primaries = "one rack" # one node runs all scripts and transactions, which is faster\n')
     on_disk = _ON_DISK.format(path=_quoted(setup.data), closing=_CLOSING if setup.purpose == QUEUE else "")
     parts.append(_IN_MEMORY if setup.purpose == CACHE else on_disk)

@@ -29,6 +29,14 @@ def init(typed: Typed, *words: str) -> str:
     return " ".join(output.split())
 
 
+@pytest.mark.parametrize("purpose", ["cache", "queue", "database"])
+@pytest.mark.parametrize(("nodes", "spreads"), [("3", False), ("6", True)])
+def test_racks_of_one_node_are_one_shard(typed: Typed, purpose: str, nodes: str, spreads: bool) -> None:
+    init(typed, "--for", purpose, "--nodes", nodes)
+
+    assert load("cluster.toml", {}).cluster.spreads == spreads
+
+
 @pytest.mark.parametrize("purpose", ["queue", "database"])
 def test_init_for_queue_and_database_configures_durable_writes(typed: Typed, purpose: str) -> None:
     said = init(typed, "--for", purpose, "--port", "7300")
@@ -41,7 +49,7 @@ def test_init_for_queue_and_database_configures_durable_writes(typed: Typed, pur
         ("rack2", 7310),
         ("rack3", 7320),
     ]
-    assert settings.cluster.spreads == bool(settings.backup.every) == (purpose == "database")
+    assert bool(settings.backup.every) == (purpose == "database")
     assert "if this machine or its disk is lost" in said
 
 
