@@ -25,6 +25,7 @@ from trio_dynomite.node.process import NodeProcess
 from trio_dynomite.node.reload import Reload
 from trio_dynomite.node.services import ESSENTIAL, Services
 from trio_dynomite.protocol.calls import AskBackups
+from trio_dynomite.storage.rocksdb import backups  # noqa: F401 - `few_slots` needs all modules loaded
 from trio_dynomite.storage.rocksdb.syncing import Syncing
 from trio_dynomite.storage.snapshotter import Snapshotter
 from trio_dynomite.testing.local import HOST
