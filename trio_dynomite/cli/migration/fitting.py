@@ -22,8 +22,8 @@ from trio_dynomite.wording import quoted_text
 
 Facts = Mapping[str, str]
 """The fields of a node's INFO."""
-_KEY_BYTES = 64
-"""What a key takes in memory besides its name and its payload."""
+_KEY_BYTES = 48
+"""What a key takes in memory at least, besides its name and its payload. That has 16 bytes of framing."""
 _SAMPLE_BYTES = 1 << 16
 """So much of a value shows how well a disk can compress it."""
 
@@ -38,7 +38,9 @@ class Fit:
     longest: int
     """The bytes of one argument."""
     memory: int = 0
+    """Without the largest key, since a node takes one more write for as long as it is below its limit."""
     disk: int = 0
+    _largest: int = 0
 
     def add(self, items: Iterable[Item]) -> str:
         """Count keys. Returns why the cluster would refuse one of them, or ""."""
@@ -50,7 +52,8 @@ class Fit:
             if why := self._refusal(entry, has_types=has_types):
                 return f"the key {quoted_text(entry.key[:100])} of database {entry.database}: {why}"
             length = len(entry.payload)
-            self.memory += _KEY_BYTES + len(entry.key) + length
+            smaller, self._largest = sorted((self._largest, _KEY_BYTES + len(entry.key) + length))
+            self.memory += smaller
             if length > _SAMPLE_BYTES:
                 self.disk += len(zlib.compress(entry.payload[:_SAMPLE_BYTES], 1)) * length // _SAMPLE_BYTES
             else:

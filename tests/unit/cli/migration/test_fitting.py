@@ -7,8 +7,10 @@ import pytest
 from tests.unit.cli.migration.test_large import made
 from trio_dynomite.cli.migration.entries import Entry
 from trio_dynomite.cli.migration.fitting import Fit
+from trio_dynomite.testing.sim_cluster import SimCluster
 
 NOISE, ZEROS = Random(1).randbytes(100_000), bytes(100_000)
+PIECE = 10_000
 
 
 def node(name: str, **more: object) -> dict[str, str]:
@@ -25,6 +27,7 @@ def node(name: str, **more: object) -> dict[str, str]:
     ("nodes", "value", "why"),
     [
         ([node("a1", maxmemory=0)], NOISE, ""),
+        ([node("a1", maxmemory=95_000)], NOISE, ""),  # a full node is above its limit by its last write
         ([node("a1", maxmemory=60_000), node("b1", maxmemory=60_000)], NOISE, "raise limits.max_memory"),
         ([node("a1", maxmemory=60_000), node("a2", maxmemory=60_000)], NOISE, ""),
         ([node("a1", maxmemory=60_000, peer_a2="state=NORMAL,datacenter=dc1,rack=a")], NOISE, ""),
@@ -33,13 +36,28 @@ def node(name: str, **more: object) -> dict[str, str]:
         ([node("a1", rocksdb_room_bytes=60_000)], ZEROS, ""),
         ([node("a1", rocksdb_room_bytes=60_000, rocksdb_tables_bytes=60_000)], NOISE, ""),
     ],
-    ids=range(8),
+    ids=range(9),
 )
 def test_keys_must_have_room_in_a_rack(nodes: list[dict[str, str]], value: bytes, why: str) -> None:
     fit = Fit(nodes, [0], 1 << 20)
 
-    assert fit.add([made([["SET", "k", value]])]) == ""
+    assert fit.add([made([["SET", "k", value[at : at + PIECE]]]) for at in range(0, len(value), PIECE)]) == ""
     assert (why in fit.why_no_room(), bool(fit.why_no_room())) == (True, bool(why))
+
+
+@pytest.mark.usefixtures("few_slots")
+@pytest.mark.parametrize("size", [1, 100, 20_000])
+def test_keys_of_a_full_node_fit_into_it(size: int) -> None:
+    cluster, value = SimCluster.started("a1"), NOISE.hex()[:size]
+    cluster.ask("a1", "CONFIG SET maxmemory 30000")
+    keys = []
+    while cluster.ask("a1", f"SET key:{len(keys)} {value}") == "OK":
+        keys.append(f"key:{len(keys)}")
+    fit = Fit([node("a1", maxmemory=30_000)], [0], 1 << 20)
+
+    fit.add([Entry(0, key.encode(), made([["SET", "k", value]]).payload) for key in keys])
+
+    assert (bool(keys), fit.why_no_room()) == (True, "")
 
 
 def test_a_key_that_the_cluster_would_refuse_is_named() -> None:
