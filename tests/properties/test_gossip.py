@@ -27,6 +27,7 @@ def held(made: GossipWorld, name: str) -> set[Status | None]:
     return {status for who, status in made.statuses(name).items() if who != name}
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("loss", [0.0, 0.01, 0.05])
 @pytest.mark.parametrize(("count", "seeds"), [(3, 20), (10, 10), (100, 1)])
 def test_death_spreads_soon_without_false_deaths(count: int, seeds: int, loss: float) -> None:
@@ -70,6 +71,7 @@ def test_pause_of_one_and_a_half_seconds_causes_no_death(count: int) -> None:
         assert made.views_agree()
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("loss", [0.0, 0.05])
 @pytest.mark.parametrize("paused", [1, 4])
 def test_paused_node_accuses_no_member_and_comes_back(paused: int, loss: float) -> None:
@@ -105,6 +107,7 @@ def test_deaf_node_is_declared_dead_and_no_other_is() -> None:
     assert made.until_agreed(15.0) < 15.0
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("count", [6, 60])
 def test_healed_partition_merges_without_new_deaths(count: int) -> None:
     made = world(count)

@@ -83,6 +83,7 @@ class Storm:
         self.world.loss = self.rng.choice([0.0, 0.05, 0.2, 0.5])
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("seed", range(SEEDS))
 def test_member_views_agree_after_random_faults_and_departed_members_stay_out(seed: int) -> None:
     storm = Storm(seed)

@@ -18,6 +18,7 @@ pytestmark = pytest.mark.usefixtures("few_slots")
 SEEDS = int(os.environ.get("DELTA_SEEDS", "2"))
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     "kind", STORMS if SEEDS > 2 else ["storm", "parted", "collecting", "served", "transacting"]
 )
@@ -39,6 +40,7 @@ def test_random_faults_cause_no_anomaly_if_every_collection_and_slot_is_repaired
     assert not STORMS[kind](seed, SHORT).run()
 
 
+@pytest.mark.thorough
 def test_hints_are_restored_from_torn_logs_under_random_faults() -> None:
     storm = LastingStorm(0)
     assert storm.run() == []
@@ -46,5 +48,6 @@ def test_hints_are_restored_from_torn_logs_under_random_faults() -> None:
     assert any("'hints': 0" not in note for note in restored)
 
 
+@pytest.mark.thorough
 def test_writes_that_a_new_transaction_coordinator_repeats_are_no_conflict() -> None:
     assert SpanningStorm(48, SHORT).run() == []

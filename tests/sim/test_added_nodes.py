@@ -22,6 +22,7 @@ def test_an_added_node_waits_for_a_node_that_runs_with_the_old_file() -> None:
     )
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("restart", ["", "kill; start a3 a1; wait 5"])
 def test_an_added_node_waits_for_a_stopped_node_that_it_has_never_met(restart: str) -> None:
     check(
@@ -37,6 +38,7 @@ def test_an_added_node_waits_if_only_a_node_of_another_rack_shows_that_the_clust
     assert not any(map(story.stage.cluster.accepts_clients, ["a2", "b2", "c2"]))
 
 
+@pytest.mark.thorough
 def test_nodes_in_memory_keep_the_keys_of_added_nodes_while_they_restart_in_turn() -> None:
     check(
         f"""
@@ -49,6 +51,7 @@ def test_nodes_in_memory_keep_the_keys_of_added_nodes_while_they_restart_in_turn
     )
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("restart", ["", "restart a2 b2 c2; wait 5"])
 def test_the_ring_stays_until_all_nodes_have_restarted_with_the_new_list(restart: str) -> None:
     story = check(f"wait 2; edit {SIX}; start a2 b2 c2; restart a1; wait 5; {restart}; end")
@@ -64,6 +67,7 @@ def test_the_ring_stays_until_all_nodes_have_restarted_with_the_new_list(restart
     assert {cluster.info(name)["ranges_changing"] for name in cluster.nodes} == {"0"}
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(("storage", "partitioner"), [("memory", "murmur"), ("disk", "slots")])
 def test_restarts_in_turn_with_a_longer_list_fail_no_request(storage: str, partitioner: str) -> None:
     in_turn = "; ".join(f"drain {name}; stop {name}; start {name}; wait 1" for name in ("a1", "b1", "c1"))
@@ -77,6 +81,7 @@ def test_restarts_in_turn_with_a_longer_list_fail_no_request(storage: str, parti
     assert story.then("expect-ready a2 b2 c2; settle").stage.cluster.stored_keys("a2")
 
 
+@pytest.mark.thorough
 def test_added_nodes_make_no_quorum_with_a_replica_that_has_missed_writes() -> None:
     check(f"""
         wait 2; kill c1; wait 2; write a1; wait 2; kill; edit {SIX}
@@ -85,6 +90,7 @@ def test_added_nodes_make_no_quorum_with_a_replica_that_has_missed_writes() -> N
     """)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("own_keys", [0, 200])
 def test_tombstone_collection_by_an_added_node_that_starts_first_deletes_no_older_keys(own_keys: int) -> None:
     settings = {"repair.interval": 2.0, "repair.tombstone_grace": 0.5}
@@ -101,6 +107,7 @@ def test_tombstone_collection_by_an_added_node_that_starts_first_deletes_no_olde
     story.then("start a1; wait 12; expect-ready a1")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("edited", ["a1", "a1 b1"])
 def test_an_undone_edit_whose_added_nodes_have_never_run_blocks_no_cold_start(edited: str) -> None:
     check(f"""
@@ -109,6 +116,7 @@ def test_an_undone_edit_whose_added_nodes_have_never_run_blocks_no_cold_start(ed
     """)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("seed", [2, 3])
 def test_a_replica_that_lost_writes_copies_the_slots_that_its_former_partner_gives_up(seed: int) -> None:
     """No hints are kept for a1."""
@@ -122,6 +130,7 @@ def test_a_replica_that_lost_writes_copies_the_slots_that_its_former_partner_giv
     assert cluster.stored_keys("b1") == written
 
 
+@pytest.mark.thorough
 def test_write_of_unknown_outcome_is_not_rolled_back_with_one_that_another_replica_has_lost() -> None:
     check(f"""
         wait 2; kill c1; wait 2; write b1; wait 0.2; isolate a1; try-write b1; wait 1

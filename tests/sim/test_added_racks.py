@@ -25,6 +25,7 @@ def waiting_for_b1_and_c1(added: str) -> SimCluster:
     return check(steps, settings=QUORUM_WRITES).stage.cluster
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("before_seeds", ["", "start a1 d1 e1; wait 5; kill"])
 def test_added_racks_with_seeds_make_no_quorum_without_the_former_one(before_seeds: str) -> None:
     check(
@@ -37,6 +38,7 @@ def test_added_racks_with_seeds_make_no_quorum_without_the_former_one(before_see
     )
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     "starts",
     ["start a1 d1 e1", "start a1; wait 5; start d1 e1", "start a1; wait 5; start d1 e1; wait 8; restart a1"],
@@ -48,6 +50,7 @@ def test_racks_that_only_their_own_file_adds_wait_for_the_previous_quorum(starts
     story.then(f"{starts}; wait 8; {refused('a1 d1 e1')}; start b1 c1; wait 5; read a1 d1 e1")
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("join_s", [None, 0.0, 0.3, 5.0], ids=lambda join_s: f"joined {join_s} s before")
 def test_a_rack_that_joins_in_memory_makes_no_quorum_with_a_replica_that_lost_writes(join_s) -> None:
     early, late = f"heal; cut a1 b1 one-way; start d1; wait {join_s}", "start d1; wait 6"
@@ -64,6 +67,7 @@ def test_a_rack_that_joins_in_memory_makes_no_quorum_with_a_replica_that_lost_wr
     """)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     "starts",
     [
@@ -86,6 +90,7 @@ def test_racks_that_join_in_any_order_make_no_quorum_without_lost_writes(starts:
     )
 
 
+@pytest.mark.thorough
 def test_racks_join_when_the_voters_that_have_died_in_memory_are_forgotten() -> None:
     story = check(
         "kill a1 b1; wait 2; add d1; add e1; start d1 e1; wait 12; expect-waiting d1 start a1, b1; end",
@@ -96,6 +101,7 @@ def test_racks_join_when_the_voters_that_have_died_in_memory_are_forgotten() -> 
     story.then("forget a1; forget b1; expect-ready d1 e1; read d1; write e1")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("added", ["d1", "d1 e1"])
 def test_added_racks_do_not_let_the_previous_quorum_be_forgotten(added: str) -> None:
     cluster = waiting_for_b1_and_c1(added)
@@ -104,6 +110,7 @@ def test_added_racks_do_not_let_the_previous_quorum_be_forgotten(added: str) -> 
     assert "start b1 or c1" in cluster.ask("a1", "CLUSTER FORGET b1")
 
 
+@pytest.mark.thorough
 def test_a_node_of_another_datacenter_does_not_let_the_previous_quorum_be_forgotten() -> None:
     story = check(
         f"kill x1; {A1_MISSES_WRITES}; edit {FIVE} x1; start a1 d1 e1 x1; wait 8; end",
@@ -114,6 +121,7 @@ def test_a_node_of_another_datacenter_does_not_let_the_previous_quorum_be_forgot
     assert "start b1 or c1" in story.stage.cluster.ask("x1", "CLUSTER FORGET b1")
 
 
+@pytest.mark.thorough
 def test_a_replica_that_lost_writes_does_not_let_the_last_writer_be_forgotten() -> None:
     cluster = check(f"{WAITING_FOR_B1}; end", settings=NO_SEEDS_NEEDED).stage.cluster
 
@@ -121,6 +129,7 @@ def test_a_replica_that_lost_writes_does_not_let_the_last_writer_be_forgotten() 
         assert "may have acknowledged writes" in cluster.ask(name, "CLUSTER FORGET b1")
 
 
+@pytest.mark.thorough
 def test_the_first_map_waits_for_the_previous_quorum_that_it_removes() -> None:
     cluster = waiting_for_b1_and_c1("d1 e1")
 
@@ -129,6 +138,7 @@ def test_the_first_map_waits_for_the_previous_quorum_that_it_removes() -> None:
     assert reply["error"].startswith("a change of the ring needs a majority of a1, b1, c1: start b1, c1")
 
 
+@pytest.mark.thorough
 def test_the_removal_of_the_last_writer_waits_for_it() -> None:
     story = check(f"{WAITING_FOR_B1}; end", settings=NO_SEEDS_NEEDED)
 
@@ -137,6 +147,7 @@ def test_the_removal_of_the_last_writer_waits_for_it() -> None:
     story.then(f"wait 8; {refused('a1 c1')}; expect-problem a1 move_stuck; start b1; wait 8; read a1")
 
 
+@pytest.mark.thorough
 @WITH_AND_WITHOUT_SEEDS
 def test_replica_that_lost_writes_does_not_count_for_the_previous_quorum(settings: dict) -> None:
     check(
@@ -145,6 +156,7 @@ def test_replica_that_lost_writes_does_not_count_for_the_previous_quorum(setting
     )
 
 
+@pytest.mark.thorough
 def test_a_planned_rack_makes_no_quorum_with_a_replica_that_lost_writes() -> None:
     story = check("wait 2; end", settings=NO_SEEDS_NEEDED)
     cluster = story.stage.cluster
@@ -161,6 +173,7 @@ def test_a_planned_rack_makes_no_quorum_with_a_replica_that_lost_writes() -> Non
     assert "d1" in cluster.replicas("d1", "key")
 
 
+@pytest.mark.thorough
 @WITH_AND_WITHOUT_SEEDS
 def test_added_replicas_read_a_drained_former_one(settings: dict) -> None:
     check(
@@ -172,6 +185,7 @@ def test_added_replicas_read_a_drained_former_one(settings: dict) -> None:
     )
 
 
+@pytest.mark.thorough
 def test_a_wiped_replica_that_began_alone_learns_the_previous_quorum() -> None:
     check(f"""
         wait 2; kill c1; wait 2; write a1; wait 2; kill; wipe a1; edit {FIVE}
@@ -180,6 +194,7 @@ def test_a_wiped_replica_that_began_alone_learns_the_previous_quorum() -> None:
     """)
 
 
+@pytest.mark.thorough
 def test_a_wiped_replica_that_meets_only_added_nodes_knows_that_it_has_lost_writes() -> None:
     check(f"""
         {A1_MISSES_WRITES}; wipe c1; edit {FIVE}; start a1 d1 e1; wait 5; kill a1
@@ -187,6 +202,7 @@ def test_a_wiped_replica_that_meets_only_added_nodes_knows_that_it_has_lost_writ
     """)
 
 
+@pytest.mark.sampled
 @WITH_AND_WITHOUT_SEEDS
 def test_an_added_rack_writes_at_dc_one_beside_a_replica_that_lost_writes(settings: dict) -> None:
     steps = "wait 4; backup last a1; kill; restore last a1; edit a1 b1 c1; start a1 c1; wait 8; end"
@@ -198,6 +214,7 @@ def test_an_added_rack_writes_at_dc_one_beside_a_replica_that_lost_writes(settin
     story.then("expect-refused a1 NOREPLICAS; expect-waiting c1")
 
 
+@pytest.mark.sampled
 @WITH_AND_WITHOUT_SEEDS
 def test_two_primaries_resolve_their_unknown_writes_after_a_rack_was_added(settings: dict) -> None:
     story = check("wait 4; isolate a1; end", nodes="a1 b1", settings=settings)
@@ -212,6 +229,7 @@ def test_two_primaries_resolve_their_unknown_writes_after_a_rack_was_added(setti
     assert "writes_in_doubt" not in cluster.problems("c1")
 
 
+@pytest.mark.thorough
 def test_a_new_majority_founds_no_cluster_while_the_older_nodes_start() -> None:
     check(
         f"wait 6; kill; edit {FIVE}; start c1 d1 e1; wait 2; start a1 b1; wait 5; read c1; end",
@@ -219,6 +237,7 @@ def test_a_new_majority_founds_no_cluster_while_the_older_nodes_start() -> None:
     )
 
 
+@pytest.mark.thorough
 def test_a_new_rack_with_most_of_the_disks_begins_no_cluster() -> None:
     check(
         """

@@ -86,6 +86,7 @@ def failures(cluster: SimCluster) -> float:
 # What waits, and what does not
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("level", [ONE, QUORUM])
 def test_an_announcement_waits_for_a_write_to_a_slow_primary(cluster: SimCluster, level: str) -> None:
     cluster.delay(HERE, SLOW, 0.02, is_one_way=True)
@@ -156,6 +157,7 @@ def many_jobs(cluster: SimCluster, shape: str) -> tuple[list[str], str, list[str
     return jobs, queue, "; ".join(turns).split("; ")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("shape", SHAPES)
 def test_a_long_pipeline_of_jobs_takes_no_round_trip_for_each(cluster: SimCluster, shape: str) -> None:
     jobs, queue, requests = many_jobs(cluster, shape)
@@ -168,6 +170,7 @@ def test_a_long_pipeline_of_jobs_takes_no_round_trip_for_each(cluster: SimCluste
     assert cluster.ask(THIRD, f"LRANGE {queue} 0 -1", level=QUORUM) == jobs
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("after_s", [0.05, 0.1, 0.15, 0.2])
 def test_no_job_of_a_long_pipeline_is_announced_without_its_data(cluster: SimCluster, after_s: float) -> None:
     jobs, queue, requests = many_jobs(cluster, SHAPES[2])
@@ -263,6 +266,7 @@ def test_a_node_without_a_copy_reads_its_own_writes_at_the_primary_for_a_while()
 # Messages of scripts
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("level", [ONE, QUORUM, EVERYWHERE])
 def test_the_message_of_a_script_follows_its_write_to_every_node(level: str) -> None:
     cluster = SimCluster.started("a1 a2 b1 b2 c1 c2")
@@ -284,6 +288,7 @@ def publish_everywhere(cluster: SimCluster, text: str, job: str) -> list[Any]:
     return replies
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("text", [WRITE_AND_PUBLISH, CROSS_SHARD, TWO_CROSS_SHARD])
 def test_a_message_waits_for_other_datacenters_at_the_highest_level(text: str) -> None:
     cluster = SimCluster.started("a1 b1 c1 x1 x2 y1 y2")
@@ -341,6 +346,7 @@ def test_a_script_without_a_quorum_publishes_nothing(cluster: SimCluster) -> Non
 # After a failed write
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     "store", [*STORES, "GET JOB; SET QUEUE:x 1; SET JOB 1", "CLIENT REPLY SKIP; SET JOB 1"]
 )
@@ -368,6 +374,7 @@ def test_pushes_and_publishes_behind_an_unknown_write_are_refused(cluster: SimCl
         assert words_of(replies[push])[-1] == "", push
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("level", [ONE, QUORUM])
 @pytest.mark.parametrize("gap_s", [0, 0.5, 1.2, 1.9])
 def test_a_push_does_not_outlive_a_write_to_its_own_primary(
@@ -387,6 +394,7 @@ def test_a_push_does_not_outlive_a_write_to_its_own_primary(
     assert cluster.ask(HERE, f"EXISTS {job} {{{job}}}") == (0 if level == ONE else 2)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("is_noticed", [False, True])
 @pytest.mark.parametrize("first", ["DBSIZE", "GET JOB; KEYS *", "PING; DBSIZE", "FLUSHALL"])
 def test_a_transaction_in_steps_announces_no_failed_write(
@@ -462,6 +470,7 @@ def test_a_scripts_own_error_is_no_failure_of_the_cluster(cluster: SimCluster) -
     assert failures(cluster) == 0
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("first", ["GET JOB", "RPUSH JOB x", "SET QUEUE:a x; HSET QUEUE:a f v"])
 def test_a_push_runs_behind_a_failed_read_or_push_or_an_error_of_a_command(
     cluster: SimCluster, first: str

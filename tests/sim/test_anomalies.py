@@ -42,6 +42,7 @@ def test_a_tombstone_in_a_hint_does_not_come_back_over_a_newer_value() -> None:
     assert copies(cluster, f"MGET {' '.join(KEYS)}") == [["new"] * len(KEYS)] * 3
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("ahead_s", [0, -8, -60])
 def test_writes_of_a_wiped_node_win_over_older_values(ahead_s: float) -> None:
     cluster, asked = SimCluster.started(), "a1"
@@ -62,6 +63,7 @@ def test_writes_of_a_wiped_node_win_over_older_values(ahead_s: float) -> None:
         assert copies(cluster, f"MGET {key} n{key}") == [["3+", "6"]] * 3
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("seed", range(SEEDS))
 def test_no_quorum_read_is_older_than_what_was_acknowledged_before_it(seed: int) -> None:
     """One writer, and readers who ask while it writes. A key whose last write is unknown is left alone."""
@@ -96,6 +98,7 @@ COUNTED = {
 """Writes that must not be done twice, and the reads that count them."""
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("seed", range(max(1, SEEDS // 3)))
 def test_writes_count_once_although_their_acknowledgements_are_lost(seed: int) -> None:
     """The primary then sends them again, as hints and in syncs."""
@@ -140,6 +143,7 @@ def test_an_expiry_time_that_is_sent_twice_stays_the_same() -> None:
     assert copies(cluster, "PEXPIRETIME key") == [deadline] * 3
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("ahead_s", [0, 2, -2])
 def test_both_sides_of_a_cut_end_with_the_same_expiry_time(ahead_s: float) -> None:
     rescues = {"a": "PERSIST a", "b": "SET b new", "c": "PEXPIRE c 90000"}

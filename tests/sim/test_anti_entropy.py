@@ -22,6 +22,7 @@ def write_and_lose_some_on_each_node(cluster: SimCluster) -> None:
     assert cluster.differences()
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("nodes", ["a1 b1 c1", "a1 b1 x1 y1", "a1 b1 b2 c1"])
 def test_silently_lost_records_are_repaired_everywhere(nodes: str) -> None:
     cluster = SimCluster.started(nodes, settings={"repair.interval": 1.0})
@@ -48,6 +49,7 @@ def test_equal_replicas_report_their_agreement_and_move_nothing() -> None:
     assert cluster.total("repair_records") == 0
 
 
+@pytest.mark.thorough
 def test_comparisons_under_load_do_not_move_the_writes_that_are_under_way() -> None:
     cluster = SimCluster.started(settings={"repair.interval": 0.3})
     clients = [cluster.connect(name) for name in cluster.nodes]

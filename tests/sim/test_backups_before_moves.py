@@ -80,6 +80,7 @@ def test_keys_of_a_second_move_do_not_mark_the_range_of_the_first_as_complete():
     )
 
 
+@pytest.mark.thorough
 def test_a_wiped_replica_does_not_end_the_wait_of_a_restored_one():
     check(
         """
@@ -111,6 +112,7 @@ def test_a_copy_of_a_stopped_node_from_before_a_move_is_noticed():
     assert BEFORE_MOVE in cluster.why_not_ready("a1")
 
 
+@pytest.mark.thorough
 @pytest.mark.usefixtures("all_slots")
 def test_a_backup_from_the_middle_of_a_copy_does_not_pass_for_the_whole_range():
     cluster = with_keys("a1", {"repair.move_rate": 2000})
@@ -127,6 +129,7 @@ def test_a_backup_from_the_middle_of_a_copy_does_not_pass_for_the_whole_range():
     assert BEFORE_MOVE in cluster.why_not_ready("a2")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("runs_alone", [1, 2])
 def test_a_backup_that_serves_before_it_hears_of_a_move_reads_no_moved_key_as_absent(runs_alone):
     cluster = with_keys("a1 a2", {"nodes.a2.joins": True})
@@ -152,6 +155,7 @@ def test_a_backup_that_serves_before_it_hears_of_a_move_reads_no_moved_key_as_ab
     assert lengths(cluster, "a1") == {100, 0}
 
 
+@pytest.mark.thorough
 def test_a_backup_that_serves_before_it_hears_of_a_removal_waits_for_the_removed_node():
     cluster = with_keys("a1 a2 a3")
     change(cluster, weights="a1=2")
@@ -188,6 +192,7 @@ def test_a_restored_node_takes_a_range_without_keys_in_a_later_move():
     assert set(cluster.ask_each("a1", [f"GET {one}" for one in KEYS])) == {"v", None}
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("is_successor_down", [False, True])
 def test_forgetting_the_last_copy_after_a_power_cut_accepts_its_loss_on_all_nodes(is_successor_down):
     cluster = with_keys("a1 a2 a3")

@@ -17,6 +17,7 @@ POPS = {
 """For each, the write that serves it and the read of the whole key."""
 
 
+@pytest.mark.sampled
 @LEVELS
 @pytest.mark.parametrize("leaves", ["is unblocked", "hangs up"])
 @pytest.mark.parametrize("pop", POPS)

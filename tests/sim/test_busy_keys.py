@@ -38,6 +38,7 @@ def add_member_but_on(cluster: SimCluster, nodes: str) -> None:
     assert cluster.differences()
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("has_core", [True, False])
 @pytest.mark.parametrize("reader", REPLICAS)
 def test_quorum_reads_of_a_growing_set_are_current_and_repair_nothing(reader: str, has_core: bool) -> None:
@@ -60,6 +61,7 @@ def test_quorum_reads_do_not_exchange_the_tombstones_of_a_set_that_was_large() -
     assert (len(sizes), cluster.total("read_repairs")) == (ROUNDS, 0)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("reader", REPLICAS)
 def test_background_comparisons_of_a_growing_set_repair_nothing(reader: str) -> None:
     cluster = with_large_set(settings={"repair.read_chance": 1.0})
@@ -87,6 +89,7 @@ def test_constant_writes_do_not_starve_a_quorum_read(has_core: bool) -> None:
     assert cluster.total("read_repairs") == 0
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("stale", REPLICAS)
 @pytest.mark.parametrize("reader", REPLICAS)
 @pytest.mark.parametrize("has_core", [True, False])
@@ -116,6 +119,7 @@ def test_a_stale_replica_repairs_itself_if_the_primary_dies_with_its_read() -> N
     assert replies == [SIZE + 1]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("command", [["SCARD", "k"], ["SUNION", "k", *OTHER_KEYS]], ids=["SCARD", "SUNION"])
 @pytest.mark.parametrize(("level", "state"), [(QUORUM, "NORMAL"), (QUORUM, "STANDBY"), (ONE, "STANDBY")])
 def test_a_reply_that_is_older_than_the_nodes_own_copy_is_not_cached(

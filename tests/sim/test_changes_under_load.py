@@ -131,6 +131,7 @@ def run_under_load(change, nodes, seed, *, has_transactions):
         print(*cluster.log, *clients.errors, sep="\n")
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("seed", range(FIRST, FIRST + SEEDS))
 @pytest.mark.parametrize(("nodes", "has_transactions"), [(THREE, True), (FOUR, False), (FIVE, True)])
 @pytest.mark.parametrize(
@@ -140,11 +141,13 @@ def test_a_change_under_load_stalls_no_client_and_loses_no_increment(change, nod
     run_under_load(change, nodes, seed, has_transactions=has_transactions)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(("nodes", "seed"), [(THREE, 3), (FIVE, 5)])
 def test_reads_of_keys_in_transactions_follow_a_new_ring(nodes, seed):
     run_under_load(add_rack, nodes, seed, has_transactions=True)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("seed", range(3))
 def test_the_last_rack_writes_only_after_the_one_that_leaves(seed):
     cluster = SimCluster.started("a1 b1", seeds="a1 b1", seed=seed)

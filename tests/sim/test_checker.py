@@ -8,6 +8,7 @@ from trio_dynomite.testing.stories.shrinking import shrink
 from trio_dynomite.testing.stories.story import BrokenPromiseError, ImpossibleStepError, Story
 
 
+@pytest.mark.thorough
 def test_full_stop_in_memory_is_a_loss_unless_the_documented_limits_apply():
     with pytest.raises(BrokenPromiseError, match=r"^absent: "):
         check("kill", storage="memory")
@@ -20,6 +21,7 @@ def test_cluster_that_waits_for_an_operator_is_stuck():
         check("kill; edit a1", nodes="a1 a2")
 
 
+@pytest.mark.thorough
 def test_failing_story_shrinks_to_the_step_that_loses_the_keys():
     story = Story("write; pause a1; wait 0.1; resume; read b1; kill; start; wait 0.1", "a1 b1", "memory")
 
@@ -39,6 +41,7 @@ def test_step_that_cannot_happen_now_is_refused(steps, words):
         check(steps)
 
 
+@pytest.mark.thorough
 def test_loss_by_a_restore_names_the_step_that_excuses_it_and_explains_the_key():
     steps = "backup old; write; kill; restore old"
     with pytest.raises(BrokenPromiseError, match=r"`restore old` .* `allow-loss` after it.*\n.*hash tag"):
@@ -92,6 +95,7 @@ def test_backup_of_another_datacenter_may_bring_lost_writes_back():
         check(steps, nodes="a1 x1", has_limits=True)
 
 
+@pytest.mark.thorough
 def test_deleted_node_that_may_have_the_last_copy_may_wait_for_an_operator():
     steps = "backup old; write; stop; edit a1 b1; restore old b1"
 

@@ -69,6 +69,7 @@ class Simulated:
         return True
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("level", [ONE, QUORUM])
 @pytest.mark.parametrize("nodes", ["a1", "a1 a2 a3", "a1 b1 c1", SIX])
 def test_no_client_side_cache_stays_stale(nodes: str, level: str) -> None:

@@ -29,6 +29,7 @@ def with_deadline(cluster: SimCluster, in_ms: int) -> SimClient:
     return client
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("primary", ["a1", "b1"], ids=["at the primary", "forwarded"])
 @pytest.mark.parametrize(("pause_s", "runs"), [(0.4, True), (0.9, False)])
 def test_a_write_runs_only_before_its_deadline(

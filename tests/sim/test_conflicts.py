@@ -44,6 +44,7 @@ def is_reported(cluster: SimCluster) -> bool:
     return "writes_discarded" in cluster.problems("a1")
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("is_cut", [False, True])
 def test_conflicts_are_counted_and_other_concurrent_writes_are_not(is_cut: bool) -> None:
     cluster, counted, count = SimCluster.started("a1 x1", settings=MERGING), [], 0.0
@@ -175,6 +176,7 @@ def run_only(cluster: SimCluster, *names: str, end: str = "stop") -> None:
     cluster.wait(4.0)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("second", ["b1", "x1"])
 @pytest.mark.parametrize("story", ["in turn", "after a full stop", "synced between"])
 def test_a_list_that_is_discarded_after_its_writer_has_restarted_is_reported(second: str, story: str) -> None:
@@ -204,6 +206,7 @@ def test_crashes_in_turn_are_a_conflict_only_without_a_replica_that_stays(does_c
     assert is_reported(cluster) != does_c1_stay
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("near", "far"), [("a1", "x1"), ("a1 b1 c1", "x1 y1 z1")])
 @pytest.mark.parametrize("is_cut", [True, False])
 def test_a_push_that_is_discarded_after_an_unnoticed_cut_is_counted(

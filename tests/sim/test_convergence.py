@@ -40,6 +40,7 @@ class Datacenters:
         return [self.cluster.ask(node, command, level="DC_ONE") for node in self.cluster.nodes]
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("seed", range(3))
 def test_partitioned_datacenters_merge_their_elements_and_add_up_their_counters(seed: int) -> None:
     both = Datacenters(seed)
@@ -66,6 +67,7 @@ def test_partitioned_datacenters_merge_their_elements_and_add_up_their_counters(
     assert both.copies("SMEMBERS removed") == [["stays"]] * 6
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("seed", range(3))
 def test_the_datacenter_that_wrote_last_wins_strings_lists_and_streams(seed: int) -> None:
     both = Datacenters(seed)

@@ -29,6 +29,7 @@ def counted_errors(cluster: SimCluster, node: str) -> Counter[str]:
     )
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("has_core", [False, True])
 @pytest.mark.parametrize("is_noticed", [False, True])
 def test_error_metrics_equal_the_errors_that_clients_got(is_noticed: bool, has_core: bool) -> None:

@@ -30,6 +30,7 @@ def test_example_keys_have_three_primaries_and_the_last_coordinates_transactions
     assert cluster.info(primaries.split()[-1])["keys_borrowed"] == "2"
 
 
+@pytest.mark.sampled("disk")
 @pytest.mark.parametrize(
     ("nodes", "storage", "has_core", "level"),
     [

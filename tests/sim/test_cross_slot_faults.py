@@ -124,6 +124,7 @@ def appending(element: str) -> list[str]:
     return ["MULTI", *[f"RPUSH {key} {element}" for key in KEYS], "EXEC"]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("messages", "fault", "key", "storage"), STEPS if os.environ.get("LOAN_STEPS") == "all" else STEPS[::71]
 )

@@ -23,6 +23,7 @@ def test_pipeline_keeps_its_order_around_a_script_with_an_undeclared_key() -> No
         assert replies == ["OK", 11, 12, 13, 14, "14"]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("level", [ONE, QUORUM])
 def test_pipeline_keeps_order_at_a_scripts_first_undeclared_key(level: str) -> None:
     cluster = SimCluster.started(SIX)
@@ -127,6 +128,7 @@ def test_pipelined_cross_shard_scripts_run_in_order_without_a_common_key() -> No
     assert client.pipeline(finds, reads, "INCR n1", finds, "GET n2") == [1, "1", 2, 1, "1"]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("name", "within_s"), [("ARGV[1]", 0.5), ("math.random(1e9)", 6.0)])
 def test_long_pipeline_of_scripts_that_find_their_own_keys_does_not_time_out(
     name: str, within_s: float

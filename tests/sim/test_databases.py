@@ -33,6 +33,7 @@ def scanned(cluster: SimCluster, node: str, database: int) -> list[str]:
             return keys
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("database", DATABASES)
 def test_flushdb_empties_one_database_at_every_node(database: int) -> None:
     cluster = filled(SIX, seed=3)

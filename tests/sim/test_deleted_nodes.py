@@ -49,6 +49,7 @@ def test_a_new_name_for_the_only_replica_needs_an_accepted_loss() -> None:
     )
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("storage", ["memory", "disk"])
 def test_a_node_that_has_left_forwards_requests_also_after_the_others_restart(storage: str) -> None:
     in_turn = "; ".join(f"restart {name}; expect-ready {name}; wait 1" for name in ("a1", "b1", "c1"))
@@ -65,6 +66,7 @@ def test_a_new_name_for_one_of_two_replicas_copies_from_the_other() -> None:
     check("wait 2; kill; edit a1 a3 b1; start; wait 5; expect-ready a3; end", nodes="a1 a2 b1")
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("storage", ["memory", "disk"])
 @pytest.mark.parametrize("listed", ["a1 b1 c1", "a1 a2 b1 b2", "a1 b1 b2 c1 c2"])
 def test_deleted_nodes_that_still_run_hand_their_keys_over(listed: str, storage: str) -> None:
@@ -79,6 +81,7 @@ def test_deleted_nodes_that_still_run_hand_their_keys_over(listed: str, storage:
     story.then(f"settle; expect-members a1 {listed}")
 
 
+@pytest.mark.sampled("disk")
 @pytest.mark.parametrize("storage", ["memory", "disk"])
 def test_restarts_in_turn_without_all_replicas_of_a_range_need_an_accepted_loss(storage: str) -> None:
     """In memory, each node learns the ring from the other."""
@@ -93,6 +96,7 @@ def test_restarts_in_turn_without_all_replicas_of_a_range_need_an_accepted_loss(
     )
 
 
+@pytest.mark.thorough
 def test_a_wiped_node_learns_of_deleted_replicas_and_remembers_them() -> None:
     check(
         f"""
@@ -110,6 +114,7 @@ def test_deleted_voters_that_have_no_writes_of_their_own_need_no_accepted_loss(
     check(f"wait 2; kill; edit {listed}; start", nodes=nodes)
 
 
+@pytest.mark.thorough
 def test_one_wrong_file_deletes_no_node() -> None:
     story = check("wait 2; end")
     story.stage.cluster.edit("a1", on="a1")
@@ -160,6 +165,7 @@ def test_an_accepted_loss_ends_the_report_of_a_deleted_majority() -> None:
     )
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("collector", ["an added rack", "the memory limit"])
 def test_no_collection_of_tombstones_drops_the_writes_of_the_deleted_majority(collector: str) -> None:
     has_rack = collector == "an added rack"
@@ -176,6 +182,7 @@ def test_no_collection_of_tombstones_drops_the_writes_of_the_deleted_majority(co
     story.then(f"wait 6; kill; edit a1 b1 c1 {'d1' * has_rack}; start; wait 8; read a1")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("begins_alone", [False, True])
 def test_added_replica_does_not_end_the_wait_for_a_deleted_majority(begins_alone: bool) -> None:
     alone = "start d1; wait 5; expect-info d1 state NORMAL; start a1; wait 5"
@@ -200,6 +207,7 @@ def test_an_accepted_loss_does_not_bring_deleted_nodes_back_with_seeds() -> None
     )
 
 
+@pytest.mark.thorough
 def test_a_backup_from_before_most_replicas_were_replaced_is_served() -> None:
     check(
         """
@@ -226,6 +234,7 @@ def test_a_deleted_datacenter_does_not_count_for_the_previous_ring() -> None:
     check("kill; edit a1 b1 c1; start a1 b1; wait 5; read a1; end", nodes="a1 b1 c1 x1 y1")
 
 
+@pytest.mark.thorough
 def test_deleted_racks_that_still_run_count_until_they_have_left() -> None:
     check(
         """
@@ -243,6 +252,7 @@ def replaced(*lists: str) -> str:
     )
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("has_old_file", [False, True])
 def test_edits_that_have_ended_block_no_later_one_while_a_node_is_down(has_old_file: bool) -> None:
     with_old_file = "edit a2 b1 c1 x1; start x1; wait 5; kill x1; edit a2 b2 c2 x1" if has_old_file else ""
@@ -258,6 +268,7 @@ def test_edits_that_have_ended_block_no_later_one_while_a_node_is_down(has_old_f
     )
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("loss", ["restore old c1", "wipe c1"])
 def test_an_outdated_node_makes_no_peer_wait_for_an_edit_that_has_ended(loss: str) -> None:
     story = check(
@@ -272,6 +283,7 @@ def test_an_outdated_node_makes_no_peer_wait_for_an_edit_that_has_ended(loss: st
         cluster.wait(0.002)
 
 
+@pytest.mark.thorough
 def test_a_restarted_node_keeps_a_deleted_one_that_still_runs() -> None:
     story = check("wait 2; edit a1 b1 c1; restart a1 b1 c1; wait 10; end", nodes="a1 a2 b1 c1")
     cluster = story.stage.cluster
@@ -284,11 +296,13 @@ def test_a_restarted_node_keeps_a_deleted_one_that_still_runs() -> None:
     assert set(cluster.ask_each("a2", [f"SET {key} v" for key in range(20)])) == {"OK"}
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("seed", range(4))
 def test_a_dead_node_of_two_racks_leaves_after_all_were_killed_under_load(seed: int) -> None:
     check("load; wait 0.5; kill; edit a1 b1 b2; start; expect-ready a1", nodes=FOUR, seed=seed)
 
 
+@pytest.mark.thorough
 def test_a_new_node_does_not_wait_for_a_dead_one_before_it_copies() -> None:
     story = check(
         "wait 2; kill a2; wait 2; edit a1 a3 b1 c1; end",

@@ -54,6 +54,7 @@ def assert_only_deleted(cluster: SimCluster, *deleted: str) -> None:
             assert cluster.ask_each(name, [f"GET {key}" for key in LOW + HIGH], level) == expected, name
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("nodes", ["a1 a2", SIX, FOUR])
 def test_restarts_lose_no_key_of_a_divided_slot_and_bring_none_back(nodes: str) -> None:
     cluster = filled(nodes)
@@ -65,6 +66,7 @@ def test_restarts_lose_no_key_of_a_divided_slot_and_bring_none_back(nodes: str) 
         assert_only_deleted(cluster, LOW[0], HIGH[0])
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(("before", "after"), [(TOKEN, TOKEN // 2), (TOKEN // 2, TOKEN)])
 @pytest.mark.parametrize("parts", [(LOW, HIGH), (HIGH, LOW)])
 def test_a_token_that_moves_and_returns_keeps_keys_and_deletions(
@@ -80,6 +82,7 @@ def test_a_token_that_moves_and_returns_keeps_keys_and_deletions(
         assert_only_deleted(cluster, *deleted)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("nodes", [SIX, FOUR])
 @pytest.mark.parametrize("is_wiped", [False, True])
 def test_a_restored_node_gets_both_keys_and_deletions_of_a_divided_slot(nodes: str, is_wiped: bool) -> None:
@@ -98,6 +101,7 @@ def test_a_restored_node_gets_both_keys_and_deletions_of_a_divided_slot(nodes: s
     assert_only_deleted(cluster, LOW[0], HIGH[0])
 
 
+@pytest.mark.thorough
 def test_a_backup_from_before_its_partners_swapped_their_parts_brings_no_key_back() -> None:
     cluster = filled(SIX)
     backup = cluster.back_up("b1")
@@ -112,6 +116,7 @@ def test_a_backup_from_before_its_partners_swapped_their_parts_brings_no_key_bac
     assert_only_deleted(cluster, LOW[0])
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("deleted", [(LOW[0], HIGH[0]), (HIGH[0], LOW[0])])
 @pytest.mark.parametrize("restarts", ["a1 a2 a3", "a3,a1,a2"])
 def test_an_added_node_gets_both_parts_of_a_slot(deleted: tuple[str, ...], restarts: str) -> None:
@@ -128,6 +133,7 @@ def test_an_added_node_gets_both_parts_of_a_slot(deleted: tuple[str, ...], resta
     assert_only_deleted(cluster, *deleted)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("is_restarted", [False, True])
 def test_rolled_back_write_does_not_return_from_the_other_part_of_a_divided_slot(is_restarted: bool) -> None:
     cluster, (first, second, third) = filled(SIX), LOW

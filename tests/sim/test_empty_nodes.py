@@ -9,6 +9,7 @@ LONG_S = 5
 """Longer than `timeouts.warm_up`."""
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("silence", "end"), [("isolate b1", "heal"), ("pause", "resume")])
 @pytest.mark.parametrize("nodes", ["a1 b1", "a1 b1 c1"])
 def test_an_empty_node_does_not_serve_before_a_peer_answers(nodes: str, silence: str, end: str) -> None:
@@ -34,6 +35,7 @@ def test_empty_node_serves_once_one_peer_with_all_keys_has_answered() -> None:
     )
 
 
+@pytest.mark.thorough
 def test_an_empty_node_waits_for_the_replicas_of_its_own_ranges() -> None:
     check(
         f"pause b1 c1; restart a1; wait 6; expect-waiting a1 {SILENT} (b1, c1); resume; expect-ready a1; end",
@@ -42,6 +44,7 @@ def test_an_empty_node_waits_for_the_replicas_of_its_own_ranges() -> None:
     )
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("down_after_s", [1.0, 30.0])
 @pytest.mark.parametrize(("end", "keys"), [("resume a1", "all"), ("kill a1", "none")])
 def test_two_empty_nodes_wait_for_the_replica_that_hangs(end: str, keys: str, down_after_s: float) -> None:
@@ -144,6 +147,7 @@ def test_an_empty_node_waits_for_a_replica_that_has_crashed_before_it_was_read(r
     story.then(f"kill b1; wait 5; {restart}; expect-waiting a1 {SILENT} (b1, c1); start c1; expect-ready a1")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("first", "second"), [("a1", "a2"), ("a2", "a1")])
 def test_a_wiped_node_waits_for_its_replica_once_a_node_of_another_range_remembers_it(
     first: str, second: str

@@ -28,6 +28,7 @@ def restart(cluster, node):
     cluster.wait(0.01)  # until its peers have heard that
 
 
+@pytest.mark.sampled("disk")
 @pytest.mark.parametrize(
     ("nodes", "storage"), [("a1 a2 b1 b2", "memory"), ("a1 a2 a3 b1", "memory"), ("a1 a2 b1 b2", "disk")]
 )
@@ -58,6 +59,7 @@ def test_a_node_that_turns_seeds_on_keeps_the_tokens_of_a_node_that_is_down(down
     assert ring(cluster, "c1") == before
 
 
+@pytest.mark.sampled("disk")
 @pytest.mark.parametrize(("had_seeds", "storage"), [(True, "memory"), (True, "disk"), (False, "memory")])
 def test_a_node_that_is_listed_first_and_has_never_run_takes_no_slots(had_seeds, storage):
     cluster = SimCluster("a1 b1", storage=storage)

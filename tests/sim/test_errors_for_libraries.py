@@ -9,6 +9,7 @@ pytestmark = pytest.mark.parametrize("has_core", [False, True])
 CLOSING = {"consistency.close_on_unknown": True}
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("first", ["SET {} v", "GET {}", "BLPOP {} 1"])
 def test_noreplicas_begins_no_pipeline_of_go_redis_that_has_written(first: str, has_core: bool) -> None:
     cluster = SimCluster.started("a1 a2 b1 b2 c1 c2", has_core=has_core)
@@ -32,6 +33,7 @@ def test_noreplicas_begins_no_pipeline_of_go_redis_that_has_written(first: str, 
         assert other.pipeline(refused, f"INCR {kept}")[0].startswith("NOREPLICAS ")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("primary", ["a1", "b1"])
 @pytest.mark.parametrize(
     "write", ["INCR {0}", "MSET {0} 1 x 2 y 3 z 4", "MULTI;INCR {0};EXEC", "INCR {0};INCR {0}"]

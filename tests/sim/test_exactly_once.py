@@ -77,6 +77,7 @@ def test_the_reply_is_unknown_if_the_only_record_is_lost_in_a_restart():
     assert client.ask(f"GET {key}") == "1"
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("has_core", [True, False])
 def test_a_primary_that_is_back_before_it_was_replaced_has_stored_its_replies(has_core):
     cluster, key, client = six_nodes(storage="disk", has_core=has_core)
@@ -93,6 +94,7 @@ def test_a_primary_that_is_back_before_it_was_replaced_has_stored_its_replies(ha
     assert cluster.logged("doubt.kept", "a1")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("has_core", [True, False])
 def test_only_the_attempt_that_counts_has_events(has_core):
     cluster, key, client = six_nodes(has_core=has_core)
@@ -153,6 +155,7 @@ def test_a_new_owner_waits_for_the_last_writes_of_a_slow_previous_one():
     assert {type(reply) for reply in replies} == {int}, [one for one in replies if isinstance(one, str)]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("command", "reply"), [("INCR", 1), ("EXISTS", 0)])
 def test_a_request_that_reaches_its_node_just_after_a_cut_is_not_refused_for_lack_of_replicas(command, reply):
     cluster, key, _ = six_nodes()

@@ -22,6 +22,7 @@ def six_nodes(seed: int, down_after_s: float = DOWN_AFTER_S) -> tuple[SimCluster
     return cluster, key
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("seed", SEEDS)
 @pytest.mark.parametrize(("fault", "down_after_s"), [("pause", 2.0), ("isolate", 2.0), ("isolate", 5.0)])
 def test_all_nodes_have_a_new_primary_half_a_second_after_down_after(
@@ -39,6 +40,7 @@ def test_all_nodes_have_a_new_primary_half_a_second_after_down_after(
     assert sorted(replies) == [[count] for count in range(2, 11)]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("seed", SEEDS)
 def test_short_pause_makes_a_sleeping_peer_down_nowhere(seed: int) -> None:
     cluster, _ = six_nodes(seed)
@@ -51,6 +53,7 @@ def test_short_pause_makes_a_sleeping_peer_down_nowhere(seed: int) -> None:
     assert cluster.logged("peer.down") == before
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("seed", SEEDS)
 @pytest.mark.parametrize("fault", ["pause", "isolate"])
 def test_return_causes_no_error_and_no_long_stall(fault: str, seed: int) -> None:
@@ -66,6 +69,7 @@ def test_return_causes_no_error_and_no_long_stall(fault: str, seed: int) -> None
     assert cluster.where("a1", key)["leader"] == "a2"
 
 
+@pytest.mark.thorough
 def test_node_that_returns_to_others_before_its_replicas_gets_no_requests() -> None:
     cluster, key = six_nodes(1)
     cluster.isolate("a2")
@@ -79,6 +83,7 @@ def test_node_that_returns_to_others_before_its_replicas_gets_no_requests() -> N
     assert cluster.info("a1")["peer_a2"].startswith("liveness=up")
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("seed", SEEDS)
 def test_end_of_a_silent_tunnel_begins_no_new_wait(seed: int) -> None:
     cluster, key = six_nodes(seed)

@@ -24,6 +24,7 @@ def far_apart(here: str = "a1 b1", there: str = "x1 y1", **options: Any) -> SimC
     return cluster
 
 
+@pytest.mark.thorough
 def test_far_nodes_are_not_suspected_until_they_die() -> None:
     cluster = far_apart()
     cluster.wait(30)
@@ -46,6 +47,7 @@ def test_a_far_clock_that_is_set_back_is_measured_again() -> None:
     assert drift_ms() == pytest.approx(before_ms - 500, abs=50)
 
 
+@pytest.mark.thorough
 @pytest.mark.usefixtures("all_slots")
 def test_a_sync_of_far_storage_servers_takes_few_round_trips() -> None:
     cluster = far_apart("a1", "x1", storage="redis")
@@ -69,6 +71,7 @@ def test_a_sync_of_far_storage_servers_takes_few_round_trips() -> None:
     assert cluster.ask("x1", ["MGET", *keys], level=ONE) == ["new"] * len(keys)
 
 
+@pytest.mark.thorough
 @pytest.mark.usefixtures("all_slots")
 def test_a_repair_of_far_storage_servers_takes_few_round_trips() -> None:
     cluster, keys = far_apart("a1", "x1", storage="redis"), [str(number) for number in range(1000)]
@@ -84,6 +87,7 @@ def test_a_repair_of_far_storage_servers_takes_few_round_trips() -> None:
     assert cluster.ask("x1", "DBSIZE", level=ONE) == len(keys)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("size", "has_core", "round_trips"), [(2000, False, 5), (20_000, False, 5), (2000, True, 6)]
 )

@@ -4,6 +4,8 @@ Only two previous replicas have a write, and both fail. One of them still has it
 quorum reads must be refused until it returns.
 """
 
+import pytest
+
 from trio_dynomite.testing.stories.checker import Outcome, check
 
 
@@ -22,6 +24,7 @@ def test_one_previous_replica_with_the_write_is_enough() -> None:
     written_in_the_previous_ring().then("kill b1 c1; heal; start b1; wait 15; read a1 b1 c2")
 
 
+@pytest.mark.thorough
 def test_a_new_owner_waits_for_a_previous_replica_that_has_moved_but_was_not_read() -> None:
     outcome = written_in_the_previous_ring().then("kill c1; heal")
     cluster = outcome.stage.cluster
@@ -30,5 +33,6 @@ def test_a_new_owner_waits_for_a_previous_replica_that_has_moved_but_was_not_rea
     outcome.then("kill b1; wait 15; try-read a1 c2")
 
 
+@pytest.mark.thorough
 def test_a_wiped_node_waits_for_the_previous_replica_that_has_its_writes() -> None:
     written_in_the_previous_ring().then("kill b1 c1; wipe b1; heal; start b1; wait 15; try-read a1 b1 c2")

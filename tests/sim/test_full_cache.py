@@ -65,6 +65,7 @@ def test_emptied_collections_do_not_stay_until_they_expire() -> None:
     assert churn(cluster, "a1", "SADD {} v", "EXPIRE {} 9000", "SREM {} v") < FEW
 
 
+@pytest.mark.thorough
 def test_a_key_in_constant_transactions_with_another_primary_loses_its_tombstones() -> None:
     cluster = cache("a1 b1 c1", "noeviction")
     client, key, counter = cluster.connect("a1"), KEY_OF["a1"], KEY_OF["c1"]
@@ -136,6 +137,7 @@ def assert_deleted(cluster: SimCluster) -> None:
         ]
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("fault", ["kill", "isolate"])
 def test_replica_that_missed_an_early_tombstone_collection_brings_no_deleted_key_back(fault: str) -> None:
     cluster = cache("a1 b1 c1", "volatile-lru", NO_HINTS)
@@ -178,6 +180,7 @@ def test_a_stopped_node_with_another_list_of_nodes_is_left_out_of_collections() 
     assert cluster.ask("c1", "EXISTS string counter list", level=ONE) == 0
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("deleter", ["a1", "b1"])
 def test_no_key_returns_when_both_sides_of_a_cut_have_collected(deleter: str) -> None:
     cluster = cache("a1 b1", "allkeys-lfu", NO_HINTS)

@@ -36,6 +36,7 @@ def on_servers(nodes="a1 b1 c1", seeds="a1 b1", storage="synced-redis"):
     return cluster
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("first", "second"), list(permutations(["a1", "b1", "c1"], 2)))
 def test_the_first_node_after_a_full_stop_is_no_quorum_and_two_are(first, second):
     check(
@@ -62,6 +63,7 @@ def test_the_first_node_after_a_full_stop_is_ready_and_refuses_quorum_writes(fir
     assert cluster.ask(first, "SET key alone").startswith("NOREPLICAS")
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("seeds", ["a1 b1 c1", "a1"])
 @pytest.mark.parametrize("loss", ["", "change-storage a1 memory"], ids=["disk kept", "disk lost"])
 def test_a_node_that_collects_tombstones_alone_deletes_no_keys_of_stopped_nodes(loss, seeds):
@@ -116,6 +118,7 @@ def test_a_copy_under_another_cluster_name_knows_no_members():
     )
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("way", ["it starts", "the loss is accepted", "all are damaged"])
 def test_nodes_with_damaged_snapshots_wait_for_a_stopped_seed(way):
     cluster = SimCluster.started(seeds="a1 b1 c1", storage="disk", settings=COLLECTING)
@@ -147,6 +150,7 @@ def test_nodes_with_damaged_snapshots_wait_for_a_stopped_seed(way):
 # Storage servers
 
 
+@pytest.mark.thorough
 def test_nodes_whose_servers_were_all_emptied_wait_for_no_seed_that_was_no_member():
     cluster = on_servers(seeds="a1 b1 d1")
 
@@ -156,6 +160,7 @@ def test_nodes_whose_servers_were_all_emptied_wait_for_no_seed_that_was_no_membe
     assert values(cluster, "a1") == {None}
 
 
+@pytest.mark.thorough
 def test_a_node_whose_server_was_emptied_brings_no_members_into_another_cluster():
     cluster = on_servers()
     cluster.kill("a1 b1")
@@ -171,6 +176,7 @@ def test_a_node_whose_server_was_emptied_brings_no_members_into_another_cluster(
     assert "they are two" in cluster.why_not_ready("c1")
 
 
+@pytest.mark.thorough
 def test_running_nodes_remember_the_members_when_their_servers_are_emptied():
     check(
         """
@@ -182,6 +188,7 @@ def test_running_nodes_remember_the_members_when_their_servers_are_emptied():
     )
 
 
+@pytest.mark.thorough
 def test_a_killed_node_notices_a_dump_from_before_writes_of_its_last_run():
     check(
         """
@@ -214,6 +221,7 @@ def test_a_killed_node_serves_no_moved_slots_from_a_dump_of_its_last_run():
     assert cluster.ask("a1", f"GET {moved}", level="DC_ONE") == "sent"
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("was_killed", [False, True])
 def test_a_stop_during_the_start_leaves_the_files_as_complete_as_they_were(was_killed):
     cluster = on_servers(storage="redis")

@@ -55,6 +55,7 @@ def sole_writers(cluster: SimCluster) -> set[str]:
     return {one["writers"][0] for one in ranges if len(one["writers"]) == 1}
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("state", STORAGE)
 def test_other_replicas_take_over_until_the_node_has_room(state: str) -> None:
     cluster = cluster_with(state, "a1")
@@ -72,6 +73,7 @@ def limit_memory(cluster: SimCluster, nodes: str, limit: int, policy: str) -> No
         cluster.wait(1.0)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("policy", ["noeviction", "volatile-lru"])
 @pytest.mark.parametrize("full", ["a1", "a1 b1"])
 def test_replicas_with_room_take_over_from_those_above_their_limits(policy: str, full: str) -> None:
@@ -99,6 +101,7 @@ def test_primaries_stay_if_all_replicas_are_above_their_limits(policy: str) -> N
     assert (outcomes(cluster), seen) == ({"OOM"}, {("a1", "b1", "c1")})
 
 
+@pytest.mark.thorough
 def test_primary_at_maxmemory_is_replaced_although_pops_keep_it_just_below_the_limit() -> None:
     cluster, refused = SimCluster.started(), []
     cluster.ask("c1", "CONFIG SET maxmemory 50000")
@@ -192,6 +195,7 @@ def test_a_node_that_cannot_write_counts_for_no_quorum_until_a_third_replica_is_
     assert outcomes(cluster) == {"OK"}
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("seed", range(3))
 def test_storage_that_fills_and_heals_quickly_loses_no_acknowledged_write(seed: int) -> None:
     cluster, rng = SimCluster(storage="redis", seed=seed), Random(seed)

@@ -34,6 +34,7 @@ def libraries(cluster: SimCluster, node: str) -> list[str]:
     return [library[1] for library in cluster.ask(node, "FUNCTION LIST")]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("seed", range(4))
 def test_a_node_waits_for_the_functions_that_it_has_missed_in_a_pause(seed: int) -> None:
     cluster = with_function(seed=seed)
@@ -47,6 +48,7 @@ def test_a_node_waits_for_the_functions_that_it_has_missed_in_a_pause(seed: int)
     assert [use for use, replies in zip(USES, asked, strict=True) if "second" not in str(replies[-1])] == []
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("seed", range(8))
 def test_no_old_function_runs_while_a_partition_heals(seed: int) -> None:
     cluster = with_function(seed=seed)
@@ -91,6 +93,7 @@ def test_a_healthy_node_runs_a_function_without_asking_a_peer() -> None:
         assert replies == ["first"]
 
 
+@pytest.mark.thorough
 def test_a_node_whose_neighbours_are_down_confirms_functions_with_another_range() -> None:
     cluster = with_function(SIX)
     cluster.kill("a1 b1")
@@ -107,6 +110,7 @@ def test_no_change_of_functions_is_acknowledged_that_another_range_would_miss() 
     assert cluster.ask("a1", "FUNCTION DELETE lib").startswith("NOREPLICAS")
 
 
+@pytest.mark.sampled("disk")
 @pytest.mark.parametrize("storage", ["disk", "redis"])
 @pytest.mark.parametrize("removal", ["FUNCTION DELETE lib", "FUNCTION FLUSH"])
 def test_functions_and_their_removal_survive_a_full_stop(storage: str, removal: str) -> None:

@@ -72,12 +72,14 @@ def test_keys_with_future_timestamps_can_be_changed(cluster: SimCluster) -> None
     check_all(cluster)
 
 
+@pytest.mark.thorough
 def test_keys_with_future_timestamps_can_be_changed_after_a_failover(cluster: SimCluster) -> None:
     cluster.kill("a1", power=True)
     cluster.wait(3)
     check_all(cluster)
 
 
+@pytest.mark.thorough
 def test_keys_with_future_timestamps_can_be_changed_after_a_restart_of_all_nodes(cluster: SimCluster) -> None:
     cluster.kill()
     cluster.start()
@@ -85,6 +87,7 @@ def test_keys_with_future_timestamps_can_be_changed_after_a_restart_of_all_nodes
     check_all(cluster)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("keeper", ["a1", "y1"])
 def test_keys_with_future_timestamps_can_be_changed_by_nodes_that_have_only_copied_them(
     cluster: SimCluster, keeper: str

@@ -49,6 +49,7 @@ def test_only_clients_away_from_a_keys_home_pay_a_round_trip(has_core):
     assert round_trips(cluster, west, "SET free:key w") == ("OK", 0)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("has_core", [True, False])
 def test_reads_at_dc_one_stay_local_but_see_their_connections_writes(has_core):
     cluster = started(has_core=has_core)
@@ -63,6 +64,7 @@ def test_reads_at_dc_one_stay_local_but_see_their_connections_writes(has_core):
     assert round_trips(cluster, client, "GET key") == ("5", 0)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("has_core", [True, False])
 @pytest.mark.parametrize("level", ["DC_ONE", "DC_QUORUM"])
 @pytest.mark.parametrize(
@@ -207,6 +209,7 @@ def test_one_cut_link_to_the_home_stops_nothing():
     assert popped == [["jobs", "a"]]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("seeds", [None, "a1 x1"])
 def test_a_move_keeps_blocked_clients_and_outlives_restarts(seeds):
     cluster = started(storage="disk", seeds=seeds)
@@ -238,6 +241,7 @@ def test_a_new_home_has_the_writes_that_were_still_on_their_way():
     assert cluster.ask("x1", "RPUSH jobs c") == 3
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("moves_back", [False, True])
 @pytest.mark.parametrize("delay_s", [0, 0.06, 0.12])
 def test_the_commit_log_of_a_former_home_brings_no_write_back(delay_s, moves_back):
@@ -266,6 +270,7 @@ def test_the_commit_log_of_a_former_home_brings_no_write_back(delay_s, moves_bac
         assert found == [*["east"] * 8, "1", "v"]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("storage", ["memory", "disk", "redis"])
 @pytest.mark.parametrize("restarts", [False, True])
 def test_a_former_home_gives_way_however_late_its_writes(storage, restarts):
@@ -307,6 +312,7 @@ def test_a_former_home_gives_way_however_late_its_writes(storage, restarts):
     assert "error" not in cluster.admin("a1", "/api/homes", home="dc1")
 
 
+@pytest.mark.sampled("disk")
 @pytest.mark.parametrize("storage", ["disk", "redis"])
 def test_a_new_home_starts_while_the_former_one_waits_to_give_way(storage):
     cluster = started(storage=storage)
@@ -342,6 +348,7 @@ def taken_over_with_unsent_writes():
     return cluster
 
 
+@pytest.mark.thorough
 def test_a_former_home_that_was_removed_gives_way_when_it_returns():
     cluster = taken_over_with_unsent_writes()
     cluster.kill(WEST)
@@ -357,6 +364,7 @@ def test_a_former_home_that_was_removed_gives_way_when_it_returns():
     assert cluster.connect("x1").pipeline("LRANGE list 0 -1", "MGET kept new") == [["a", "east"], ["v", None]]
 
 
+@pytest.mark.thorough
 def test_a_home_moves_back_only_when_all_its_nodes_have_given_way():
     cluster = taken_over_with_unsent_writes()
     cluster.kill("a1")
@@ -384,6 +392,7 @@ def test_a_wrong_request_changes_no_home(fields, refusal):
     assert cluster.homes("a1") == ({}, False, False)
 
 
+@pytest.mark.thorough
 def test_nodes_join_and_leave_a_home_while_it_is_written_from_afar():
     cluster = started(seeds="a1 x1")
     cluster.admin("a1", "/api/homes", home="dc1", prefix="k")
@@ -400,6 +409,7 @@ def test_nodes_join_and_leave_a_home_while_it_is_written_from_afar():
     assert len(cluster.logged("ring.adopted", "x1")) >= 3
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("seed", range(FIRST, FIRST + SEEDS))
 def test_the_home_of_dc_each_safe_quorum_is_removed_without_an_error(seed):
     cluster = started(settings={"homes.default": "none"}, seeds="a1 x1", seed=seed)
@@ -424,15 +434,18 @@ def test_the_home_of_dc_each_safe_quorum_is_removed_without_an_error(seed):
     assert 0 <= sum(cluster.ask("x1", "MULTI", "LLEN jobs", "LLEN done", "EXEC")) - len(pushed) <= 2
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("fault", ["move-home", "kill", "pause", "isolate", "drain"])
 def test_an_event_at_home_is_a_short_pause_in_both_datacenters(fault):
     assert check_single_fault(4, fault, BOTH, "memory", home="dc1") < DOWN_AFTER_S + 0.6
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("seed", range(FIRST, FIRST + SEEDS))
 def test_keys_with_a_home_are_strictly_serializable(seed):
     assert check_homes(seed) > 50
 
 
+@pytest.mark.thorough
 def test_keys_that_are_written_at_dc_each_safe_quorum_are_strictly_serializable():
     assert check_homes(0, ("kill", "cut"), BOTH, "DC_EACH_SAFE_QUORUM") > 20

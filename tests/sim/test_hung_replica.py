@@ -28,6 +28,7 @@ def test_quorum_reads_go_on_while_one_of_three_replicas_hangs(hung: str, has_cor
     assert sorted(waits)[100] < 0.02
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("has_core", [True, False])
 @pytest.mark.parametrize("nodes", ["a1 b1 c1", "a1 b1 c1 d1 e1"])
 @pytest.mark.parametrize("level", ["DC_QUORUM", "DC_SAFE_QUORUM"])

@@ -56,6 +56,7 @@ def values(cluster, level):
 # Founding
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("nodes", ["a1 b1", "a1 b1 c1", "a1 b1 c1 d1 e1"])
 def test_nodes_that_start_together_found_one_cluster(nodes):
     for seed in range(3):
@@ -92,6 +93,7 @@ def test_a_cluster_gets_an_id_if_its_seeds_have_other_addresses_than_they_announ
 # Clusters in memory forget their id
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("seeds", [None, "a1 b1"])
 def test_nodes_in_memory_that_founded_a_cluster_in_a_partition_rejoin(seeds):
     cluster = SimCluster.started(seeds=seeds)
@@ -110,6 +112,7 @@ def test_nodes_in_memory_that_founded_a_cluster_in_a_partition_rejoin(seeds):
     assert values(cluster, "DC_QUORUM") == {"v"}
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     "moved", [{"a1": "b1", "b1": "a1"}, {"a1": "b1"}, {"a1": "new"}, {"a1": "new", "b1": "newer"}]
 )
@@ -150,6 +153,7 @@ def test_an_address_that_moves_to_another_cluster_does_not_join_the_two():
         assert cluster.stored_keys(node) == {"theirs" if node in OTHERS.split() else "ours"}
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("seeds", ["e1 f1 g1", "e1 f1", "e1.example"])
 def test_a_cluster_without_an_id_takes_no_caller_that_expects_another_node(seeds):
     cluster = on_disks()
@@ -164,6 +168,7 @@ def test_a_cluster_without_an_id_takes_no_caller_that_expects_another_node(seeds
     assert (members(cluster, "a1"), members(cluster, "e1")) == ("a1 b1 c1", "e1 f1")
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("seeds", ["e1 f1 g1", "e1 f1"])
 def test_a_caller_without_an_id_joins_no_cluster_at_the_address_of_a_stopped_node(seeds):
     cluster = on_disks(seeds="a1 b1 c1 d1")
@@ -178,6 +183,7 @@ def test_a_caller_without_an_id_joins_no_cluster_at_the_address_of_a_stopped_nod
     assert (members(cluster, "a1"), members(cluster, "e1")) == ("a1 b1 c1", "e1 f1")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("host", ["b1", "left"], ids=["a member", "a seed that has left"])
 def test_a_new_cluster_with_the_same_node_names_stays_apart_at_a_former_address(host):
     cluster = on_disks()
@@ -192,6 +198,7 @@ def test_a_new_cluster_with_the_same_node_names_stays_apart_at_a_former_address(
     assert len(ids(cluster, "c1 other.a1") - {0}) == 2
 
 
+@pytest.mark.thorough
 def test_node_of_another_cluster_with_a_stopped_members_name_and_address_stays_apart():
     cluster = on_disks("a1 b1", "a1 b1 c1 d1")
     cluster.kill("c1")
@@ -254,6 +261,7 @@ def test_a_node_that_reaches_itself_at_the_address_of_a_peer_does_not_blame_that
 # Data and settings of another cluster
 
 
+@pytest.mark.thorough
 def test_a_node_with_the_data_of_another_cluster_is_refused():
     cluster = SimCluster(storage="disk")
     cluster.add(OTHERS)
@@ -299,6 +307,7 @@ def test_a_new_cluster_at_the_former_address_of_a_seed_ends_no_node():
     assert not cluster.logged("node.name_taken")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("host", ["b1", "d1"], ids=["a member", "a seed"])
 def test_name_clash_with_another_cluster_stops_no_node_of_a_cluster_without_an_id(host):
     cluster = on_disks("a1 b1 c1 d1")

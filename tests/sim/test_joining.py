@@ -40,6 +40,7 @@ def errors_of(outcome):
     return {error for impact in outcome.stage.impacts for error in impact.errors}
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("order", list(permutations(["a1", "b1", "c1"])), ids=" ".join)
 def test_one_seed_is_enough_in_whatever_order_nodes_start(order):
     starts = "; wait 1; ".join([f"start {node}" for node in order])
@@ -47,6 +48,7 @@ def test_one_seed_is_enough_in_whatever_order_nodes_start(order):
     check(f"{starts}; settle; write c1; read a1", seeds="a1", storage="memory", is_cold=True)
 
 
+@pytest.mark.thorough
 def test_a_node_joins_a_rack_in_the_middle_of_the_ring_while_clients_write():
     outcome = check(
         "load 0.004; wait 0.2; add b2 tokens=(31,); start b2; expect-ready b2; wait 0.5; load inf",
@@ -60,6 +62,7 @@ def test_a_node_joins_a_rack_in_the_middle_of_the_ring_while_clients_write():
     assert not errors_of(outcome)
 
 
+@pytest.mark.thorough
 def test_nodes_join_both_datacenters_while_clients_write():
     outcome = check(
         """
@@ -74,6 +77,7 @@ def test_nodes_join_both_datacenters_while_clients_write():
     assert not errors_of(outcome)
 
 
+@pytest.mark.thorough
 def test_a_forgotten_node_leaves_its_ranges_to_its_rack():
     check(
         "add b2 tokens=(31,); settle; load 0.01; wait 0.3; kill b2; wait 1.5; forget b2; wait 0.5",
@@ -190,6 +194,7 @@ def test_a_node_that_was_given_another_address_is_found_there_in_the_same_ring()
     assert "WRITES_ONLY" not in str(cluster.logged("node.state", "a1")[2:])
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("command", ["SCAN", "KEYS", "DBSIZE"])
 def test_listing_of_all_keys_continues_while_the_ring_changes(command):
     cluster = three_racks()

@@ -56,6 +56,7 @@ def test_expiry_found_by_a_write_notifies_every_datacenter() -> None:
     assert [events.count("expired") for events in heard("almond")] in ([5], [5, 5], [5, 5, 5])
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("count", [2, 1024])  # fields expire 512 at a time
 @pytest.mark.parametrize("is_locked", [False, True])
 def test_removing_the_last_field_beside_expired_ones_is_one_deletion(count: int, is_locked: bool) -> None:
@@ -114,6 +115,7 @@ def poll(cluster: SimCluster, seconds: float) -> None:
         cluster.wait(0.05)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("write", ["SET almond 1", "SADD almond 1"])
 @pytest.mark.parametrize(("others", "skew_ms"), [("", 0), ("", 300), ("", -300), ("x1", 0)])
 def test_key_that_expires_while_a_transaction_locks_it_gets_one_expired_event(
@@ -156,6 +158,7 @@ def test_keys_and_fields_expire_although_transactions_keep_them_locked() -> None
     assert cluster.total("keys_borrowed") == locked
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("storage", ["disk", "redis"])
 @pytest.mark.parametrize("fault", ["stop", "kill", "pause", "isolate"])
 def test_a_node_that_returns_announces_only_later_expiries(fault, storage):

@@ -41,6 +41,7 @@ def test_a_read_at_the_primary_waits_for_no_replica(has_core):
     assert seconds_of(cluster, "a1", f"GET {key}", level="DC_SAFE_QUORUM") > 0.02
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("level", ["DC_ONE", "DC_QUORUM"])
 @pytest.mark.parametrize("wait_s", [0, 0.05])
 def test_a_read_shows_no_write_that_only_the_primary_has(has_core, level, wait_s):

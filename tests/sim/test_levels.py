@@ -35,6 +35,7 @@ def write_and_read(cluster: SimCluster, node: str, level: str, reason: str, surv
         assert (write, read, kept) == ("OK", value, [value] * len(survivors))
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("racks", "has_core"), [(1, True), (2, False), (3, True), (3, False), (5, True)])
 def test_each_level_needs_its_number_of_replicas_in_one_datacenter(racks: int, has_core: bool) -> None:
     # The first rack has two nodes, so that one is left that can be asked when no replica is.
@@ -52,6 +53,7 @@ def test_each_level_needs_its_number_of_replicas_in_one_datacenter(racks: int, h
                 write_and_read(cluster, node, level, why_refused(level, racks, racks - dead), replicas[dead:])
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(("dead_here", "has_core"), [(0, True), (1, False), (2, True)])
 def test_only_dc_each_safe_quorum_needs_replicas_in_another_datacenter(
     dead_here: int, has_core: bool

@@ -14,6 +14,7 @@ def in_full_stops(*lists: str) -> str:
     return "; ".join(f"kill; edit {listed}; start; wait 5" for listed in lists)
 
 
+@pytest.mark.thorough
 def test_nodes_that_are_listed_again_wait_for_those_that_still_run_without_them() -> None:
     check(
         f"""
@@ -25,6 +26,7 @@ def test_nodes_that_are_listed_again_wait_for_those_that_still_run_without_them(
     )
 
 
+@pytest.mark.thorough
 def test_racks_that_are_listed_again_make_no_quorum_with_a_replica_that_has_missed_writes() -> None:
     check(
         f"""
@@ -36,6 +38,7 @@ def test_racks_that_are_listed_again_make_no_quorum_with_a_replica_that_has_miss
     )
 
 
+@pytest.mark.thorough
 def test_racks_listed_again_bring_no_deleted_key_back_if_they_share_a_gc_horizon() -> None:
     check(
         f"""
@@ -59,6 +62,7 @@ def assert_far_writes_stay(story: Outcome) -> None:
         assert story.stage.cluster.ask_each(name, [f"GET {key}" for key in KEYS]) == ["v"] * len(KEYS)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("near", ["a1 b1", "a1 b1 c1"])
 def test_a_deleted_datacenter_that_runs_hands_its_last_writes_over(near: str) -> None:
     story = check("wait 1; isolate x1 y1 z1; end", nodes=f"{near} x1 y1 z1 u1 v1", settings=COLLECTING)
@@ -71,6 +75,7 @@ def test_a_deleted_datacenter_that_runs_hands_its_last_writes_over(near: str) ->
     assert story.stage.cluster.ask("a1", ["EXISTS", *KEYS]) == len(KEYS)
 
 
+@pytest.mark.thorough
 def test_tombstone_collection_by_a_remote_node_with_a_wrong_node_list_drops_no_write() -> None:
     story = check(
         "wait 4; edit a1; restart a1; wait 5; isolate a1; end", nodes="a1 x1 y1 z1", settings=COLLECTING
@@ -102,6 +107,7 @@ def deleted_behind_a_cut(storage: str) -> Outcome:
     return write_far_away(story).then("edit a1 b1; restart a1 b1; wait 5; delete-beside a1")
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("storage", ["disk", "rocksdb"])
 def test_a_database_keeps_the_writes_of_a_deleted_datacenter_that_is_silent(storage: str) -> None:
     """An edit that is undone at once changes nothing."""
@@ -119,6 +125,7 @@ def test_a_database_collects_tombstones_once_one_node_has_given_up_a_datacenter(
     deleted_behind_a_cut("disk").then("accept-loss a1; wait 11; expect-info b1 tombstones 0")
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("how", ["wiped", "added"])
 def test_nodes_with_new_data_keep_the_writes_of_a_deleted_datacenter(how: str) -> None:
     near = "a1 a2 b1 b2"

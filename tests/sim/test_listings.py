@@ -21,6 +21,7 @@ def unordered(reply: object) -> object:
     return sorted(map(unordered, reply), key=repr) if isinstance(reply, list) else reply
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("nodes", "storage"), [("a1", "memory"), ("a1 b1 c1", "memory"), ("a1 b1 c1", "redis")]
 )

@@ -53,6 +53,7 @@ def lines_with(cluster: SimCluster, *words: str) -> list[str]:
     return [line for line in cluster.log if any(word in line for word in words)]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("level", "node"),
     [(ONE, "a1"), (QUORUM, "a1"), *product((ONE, QUORUM, "DC_SAFE_QUORUM", "DC_EACH_SAFE_QUORUM"), ["b1"])],
@@ -66,6 +67,7 @@ def test_a_long_script_and_the_writes_behind_it_are_answered(level: str, node: s
     assert lines_with(cluster, "peer.") == []
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("nodes", [SIX, "a1 a2 a3 a4 a5 a6"])
 def test_requests_through_nodes_without_a_link_wait_for_a_script(nodes: str) -> None:
     cluster, primary = with_slow_scripts(nodes)
@@ -107,6 +109,7 @@ def test_requests_on_several_primaries_wait_for_a_script(node: str) -> None:
     assert behind == [[1], ["OK", "OK"]]
 
 
+@pytest.mark.thorough
 def test_cross_shard_write_succeeds_behind_the_longest_script_on_one_of_its_primaries() -> None:
     # It has no slot in common with the transaction coordinator.
     cluster, participant = with_slow_scripts(SIX)[0], "a2"
@@ -122,6 +125,7 @@ def test_cross_shard_write_succeeds_behind_the_longest_script_on_one_of_its_prim
     assert behind == [[1]] * 5
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("nodes", ["a1 b1 c1", SIX])
 def test_a_blocking_command_does_not_take_the_keys_of_a_busy_node_for_empty(nodes: str) -> None:
     cluster, primary = with_slow_scripts(nodes)
@@ -178,6 +182,7 @@ def test_a_node_that_is_cut_off_during_a_script_is_replaced(level: str) -> None:
     assert leaders == ["a1", "b1"]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("has_core", [True, False])
 @pytest.mark.parametrize("is_forwarded", [True, False])
 @pytest.mark.parametrize("keys", [["1", "cocoa"], ["2", "cocoa", "almond"]])
@@ -228,6 +233,7 @@ def test_long_script_with_undeclared_keys_runs_to_its_end_only_once() -> None:
     assert 2 <= cluster.now_s - began_s < 2.5
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("look_s", "loops", "events"),
     [(0.75, 8000, ("gossip.died", "peer.down")), (LOOK_S, 80000, ("gossip.",))],

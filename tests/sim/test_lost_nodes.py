@@ -29,6 +29,7 @@ def finish(cluster):
     assert cluster.info("b1")["members"] == str(len(cluster.running))
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("is_planned", [False, True])
 @pytest.mark.parametrize("option", ["", "FORCE"])
 def test_the_successor_owns_no_slot_before_it_has_copied(option, is_planned):
@@ -47,6 +48,7 @@ def test_the_successor_owns_no_slot_before_it_has_copied(option, is_planned):
     assert owners(cluster) == "a1 b1 c1"
 
 
+@pytest.mark.thorough
 def test_every_node_accepts_the_command_in_turn():
     cluster = without("a2")
 
@@ -56,6 +58,7 @@ def test_every_node_accepts_the_command_in_turn():
     assert cluster.ask("a1", "CLUSTER FORGET a2") == "OK"
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("successor", ["a2", "a3"])
 def test_a_node_may_take_the_token_right_after_the_reply(successor):
     cluster = without("a2")
@@ -69,6 +72,7 @@ def test_a_node_may_take_the_token_right_after_the_reply(successor):
     assert owners(cluster) == f"a1 {successor} b1 c1"
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("is_planned", [False, True])
 def test_a_lost_rack_is_forgotten_node_by_node(is_planned):
     cluster = without("a1 a2", is_planned=is_planned)
@@ -87,6 +91,7 @@ def test_the_version_is_forced_if_the_only_voter_is_lost():
     finish(cluster)
 
 
+@pytest.mark.thorough
 def test_force_ends_a_copy_whose_sources_are_lost_too():
     cluster = without("a2", "a1 a2 b1 b2 c1 c2")
     assert cluster.ask("b1", "CLUSTER FORGET a2") == "OK"

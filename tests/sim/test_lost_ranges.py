@@ -28,6 +28,7 @@ def restored(label: str, names: str) -> str:
     return f"kill {names}; restore {label} {names}; start {names}; wait 2; {COLLECT}"
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("first", ["", restored("empty", "a2")], ids=["at once", "after an older backup"])
 def test_tombstone_collection_by_wiped_replicas_deletes_no_restored_key(first: str) -> None:
     check_from_empty(f"""
@@ -36,6 +37,7 @@ def test_tombstone_collection_by_wiped_replicas_deletes_no_restored_key(first: s
     """)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("names", ["a2 b2", REPLICAS])
 def test_backup_that_predates_no_loss_of_all_replicas_brings_no_deleted_key_back(names: str) -> None:
     after_the_loss = f"expect-problem a1 range_lost; {FILL}; backup full b2"
@@ -45,6 +47,7 @@ def test_backup_that_predates_no_loss_of_all_replicas_brings_no_deleted_key_back
     """)
 
 
+@pytest.mark.thorough
 def test_restored_keys_stay_although_a_wiped_replica_has_keys_of_another_range() -> None:
     check_from_empty(
         f"""
@@ -55,11 +58,13 @@ def test_restored_keys_stay_although_a_wiped_replica_has_keys_of_another_range()
     )
 
 
+@pytest.mark.thorough
 def test_a_second_loss_soon_after_the_first_deletes_no_restored_key() -> None:
     loss = f"{wiped(REPLICAS)}; {restored('full', 'b2')}; backup full b2; expect-keys a2 all DC_QUORUM"
     check_from_empty(f"{FILLED}; {loss}; {loss}")
 
 
+@pytest.mark.thorough
 def test_a_neighbour_that_shares_no_lost_slot_brings_no_deleted_key_back() -> None:
     check_from_empty(
         f"""
@@ -79,6 +84,7 @@ def add_keys_beside(story: Outcome, name: str, level: str) -> Outcome:
     return story
 
 
+@pytest.mark.thorough
 def test_restored_keys_stay_if_their_node_writes_and_restarts_before_it_meets_its_replicas() -> None:
     story = check_from_empty(
         f"{FILLED}; {wiped(REPLICAS)}; kill {REPLICAS}; restore full b2; start b2; wait 5"
@@ -87,6 +93,7 @@ def test_restored_keys_stay_if_their_node_writes_and_restarts_before_it_meets_it
     add_keys_beside(story, "b2", "DC_ONE").then("kill b2; start; wait 5; expect-keys a2 all DC_QUORUM")
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("first", ["a2", "c2"])
 def test_tombstone_collection_by_replicas_restored_from_older_backups_deletes_no_restored_key(
     first: str,
@@ -102,6 +109,7 @@ def test_tombstone_collection_by_replicas_restored_from_older_backups_deletes_no
     """)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     "restores",
     [
@@ -126,6 +134,7 @@ def test_old_backup_brings_no_deleted_key_back_after_a_full_stop_without_data_lo
     """)
 
 
+@pytest.mark.thorough
 def test_replicas_that_are_wiped_in_turn_while_one_is_away_have_lost_nothing() -> None:
     """So a backup from before counts for no more than any other."""
     check_from_empty(f"""
@@ -135,6 +144,7 @@ def test_replicas_that_are_wiped_in_turn_while_one_is_away_have_lost_nothing() -
     """)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("returning", ["b2", "a2 b2"])
 def test_a_returned_snapshot_brings_no_deleted_key_back_after_a_kill(returning: str) -> None:
     check_from_empty(
@@ -146,6 +156,7 @@ def test_a_returned_snapshot_brings_no_deleted_key_back_after_a_kill(returning: 
     )
 
 
+@pytest.mark.thorough
 def test_replicas_learn_of_a_loss_that_only_one_has_noticed() -> None:
     check_from_empty(
         f"""
@@ -156,6 +167,7 @@ def test_replicas_learn_of_a_loss_that_only_one_has_noticed() -> None:
     )
 
 
+@pytest.mark.thorough
 def test_a_wiped_replica_keeps_what_it_has_copied_from_a_returned_backup() -> None:
     check_from_empty(f"""
         {BACKED_UP_TWICE}; {restored("empty", REPLICAS)}
@@ -164,6 +176,7 @@ def test_a_wiped_replica_keeps_what_it_has_copied_from_a_returned_backup() -> No
     """)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     "renewal",
     ["wipe b2; start b2; wait 5", "restore empty b2; kill c2; start b2; wait 5; start c2; wait 5"],
@@ -178,6 +191,7 @@ def test_replica_learns_of_data_loss_with_the_gc_horizons_and_keeps_restored_key
     """)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("loss", [wiped(REPLICAS), restored("empty", REPLICAS)], ids=["wiped", "restored"])
 def test_backup_restored_a_second_time_brings_its_keys_back_if_no_replica_had_copied_them(loss: str) -> None:
     story = check_from_empty(f"{BACKED_UP_TWICE}; {loss}; kill a2; restore full a2; start a2")

@@ -35,6 +35,7 @@ class Counter:
         self.watch()
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("read", ["GET {n}", "MGET {n}other {n}"])
 @pytest.mark.parametrize("level", ["DC_ONE", "DC_QUORUM"])
 @pytest.mark.parametrize(("nodes", "has_core"), [("a1 b1 c1", False), ("a1 a2 b1 b2 c1 c2", True)])

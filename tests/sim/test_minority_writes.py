@@ -40,6 +40,7 @@ def healed(cluster: SimCluster, read: str = "GET {t}a") -> Any:
     return first
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("command", ["SET {t}a 0", "DEL {t}a", "PEXPIRE {t}a 100"])
 def test_a_replica_rolls_a_minority_write_back_although_its_primary_is_lost(command: str) -> None:
     cluster, (first, *_) = with_minority_write(command)
@@ -71,6 +72,7 @@ def test_an_acknowledged_write_stays_if_its_primary_dies_before_it_tells_the_rep
     assert healed(cluster) == "101"
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("survivors", [(0, 1), (1, 2)], ids=["with the primary", "without it"])
 def test_a_minority_with_an_unknown_write_still_writes_at_dc_one(survivors: tuple[int, int]) -> None:
     cluster, replicas = with_counters()
@@ -92,6 +94,7 @@ def test_a_minority_with_an_unknown_write_still_writes_at_dc_one(survivors: tupl
     assert [cluster.ask(node, "GET {t}b", level=ONE) for node in left] == ["102", "102"]
 
 
+@pytest.mark.thorough
 def test_a_write_at_dc_one_that_only_the_minority_has_is_not_rolled_back() -> None:
     cluster, (first, second, third, *_) = with_counters()
     cluster.isolate(f"{first} {second}")
@@ -103,6 +106,7 @@ def test_a_write_at_dc_one_that_only_the_minority_has_is_not_rolled_back() -> No
     assert healed(cluster, "SISMEMBER {t}s acknowledged") == 1
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("delay_s", [0.0, 0.05, 1.5], ids=["in the frame", "behind it", "after the failure"])
 def test_a_write_at_dc_one_stays_when_the_quorum_write_before_it_is_rolled_back(delay_s: float) -> None:
     cluster, (first, second, third, *_) = with_counters()
@@ -116,6 +120,7 @@ def test_a_write_at_dc_one_stays_when_the_quorum_write_before_it_is_rolled_back(
     assert (replies, healed(cluster, "MGET {t}a {t}c")) == (["OK"], ["101", "7"])
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("racks", [4, 5])
 def test_a_replica_rolls_back_a_write_that_its_restarted_primary_has_forgotten(racks: int) -> None:
     cluster, (first, second, third, *_) = with_counters(racks)
@@ -132,6 +137,7 @@ def test_a_replica_rolls_back_a_write_that_its_restarted_primary_has_forgotten(r
     assert healed(cluster) == "101"
 
 
+@pytest.mark.thorough
 def test_a_minority_does_not_spread_an_unknown_write_through_its_new_primary() -> None:
     cluster, (first, second, third, fourth, *_) = with_counters(7)
     cluster.isolate(f"{first} {third}")
@@ -147,6 +153,7 @@ def test_a_minority_does_not_spread_an_unknown_write_through_its_new_primary() -
     assert healed(cluster, "MGET {t}a {t}b") == ["101", "101"]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("key", "counts"), [("{t}a", ["102", "100"]), ("{t}b", ["101", "101"])])
 def test_three_replicas_recover_from_the_loss_of_two_primaries(key: str, counts: list[str]) -> None:
     cluster, (first, second, third, *_) = with_minority_write("SET {t}a 0")
@@ -161,6 +168,7 @@ def test_three_replicas_recover_from_the_loss_of_two_primaries(key: str, counts:
     assert cluster.ask(second, "INCR {t}a") == int(counts[0]) + 1
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("restarts", [False, True], ids=["stays down", "restarts empty"])
 def test_a_minority_write_is_rolled_back_after_a_successor_that_wrote_only_for_a_moment(
     restarts: bool,
@@ -185,6 +193,7 @@ def test_a_minority_write_is_rolled_back_after_a_successor_that_wrote_only_for_a
     assert cluster.ask(third, "INCR {t}a") == 102
 
 
+@pytest.mark.thorough
 def test_a_majority_goes_on_with_the_unknown_writes_of_two_minorities() -> None:
     cluster, (first, second, third, fourth, fifth) = with_counters()
     cluster.isolate(f"{first} {second}")

@@ -30,12 +30,14 @@ def test_a_replica_in_memory_waits_for_a_stopped_one_with_a_disk_that_its_file_d
     )
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("racks", "first"), [("c", "a1"), ("c", "a1 b1"), ("bc", "a1")])
 def test_nodes_in_memory_wait_for_those_with_disks_after_a_full_stop(racks: str, first: str) -> None:
     steps = f"kill; start {first}; wait 10; {waiting(first, SILENT)}; start; wait 5; read a1"
     with_disks(racks, steps, seeds=SEEDS)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("edit", ["", "edit a1 b1"], ids=["down", "deleted"])
 def test_listed_nodes_in_memory_wait_for_the_only_disk_until_the_loss_is_accepted(edit: str) -> None:
     starts = "start a1; wait 4; start b1; wait 4" if edit else "start a1 b1; wait 10"
@@ -48,6 +50,7 @@ def test_listed_nodes_in_memory_wait_for_the_only_disk_until_the_loss_is_accepte
     )
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("earlier_run", ["", "start a1; wait 4; kill a1"])
 def test_a_node_in_memory_tells_added_nodes_of_the_former_ones_with_disks(earlier_run: str) -> None:
     with_disks(
@@ -60,6 +63,7 @@ def test_a_node_in_memory_tells_added_nodes_of_the_former_ones_with_disks(earlie
     )
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("racks", ["c", "cd"])
 @pytest.mark.parametrize(("first", "second"), [("a1 b1", "d1"), ("d1", "a1 b1")])
 def test_a_new_rack_does_not_end_the_wait_for_a_stopped_disk(first: str, second: str, racks: str) -> None:
@@ -75,6 +79,7 @@ def test_a_new_rack_does_not_end_the_wait_for_a_stopped_disk(first: str, second:
     )
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("edited", ["a1 b2 b1", "a1 b2"])
 @pytest.mark.parametrize("gap_s", [0, 4])
 def test_nodes_wait_for_the_previous_replica_with_a_disk_and_not_the_one_in_memory(
@@ -86,6 +91,7 @@ def test_nodes_wait_for_the_previous_replica_with_a_disk_and_not_the_one_in_memo
     with_disks("b", steps, nodes="a1 b1 b2")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("restart", ["", "restart; wait 6"])
 def test_a_node_that_gets_a_disk_in_a_full_stop_still_waits_for_the_others(restart: str) -> None:
     with_disks(
@@ -110,10 +116,12 @@ def test_a_node_in_memory_keeps_its_ring_although_its_list_is_wrong() -> None:
     story.then("restart a2; wait 5; expect-keys a2 some")
 
 
+@pytest.mark.thorough
 def test_nodes_in_memory_that_have_copied_their_previous_ranges_again_are_a_source() -> None:
     with_disks("c", "edit a1 a2 b1 b2; start a2 b2; wait 4; restart a1; wait 6; restart b1; wait 6; read a2")
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("change", ["", "change-storage a1 disk in-place; change-storage a2 disk in-place"])
 def test_a_node_that_has_lost_its_range_waits_for_the_deleted_replica_after_restarts(change: str) -> None:
     restarts = "; ".join(
@@ -122,6 +130,7 @@ def test_a_node_that_has_lost_its_range_waits_for_the_deleted_replica_after_rest
     with_disks("b", f"kill; edit a2 a1 b2; {change}; start; wait 6; {restarts}", nodes="a1 a2 b1 b2")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("restart", ["", "restart c2; wait 5"])
 def test_a_node_that_has_begun_empty_stops_serving_when_it_meets_older_nodes(restart: str) -> None:
     story = with_disks(

@@ -83,6 +83,7 @@ def ranges(cluster, at):
 # Joining
 
 
+@pytest.mark.thorough
 def test_nodes_without_tokens_divide_their_racks_and_clients_get_no_error():
     cluster, seen = with_keys(), set()
     lines_seen, hurry_until_s = len(cluster.log), 0.0
@@ -125,6 +126,7 @@ def test_late_racks_become_replicas_and_keep_keys_after_a_crash():
     assert values(cluster) == {VALUE}
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("table", "listed", "waits"),
     [({}, "c1", False), ({}, "c1 c2", True), ({"joins": True}, "c1", True), ({"tokens": (50,)}, "c1", True)],
@@ -273,6 +275,7 @@ def test_a_dead_node_is_replaced_also_as_the_first_change_and_stays_out():
     assert "c1" not in shares(cluster)
 
 
+@pytest.mark.thorough
 def test_a_forgotten_owner_leaves_the_cluster_map():
     outcome = check("add a2; settle; write; kill a2; wait 3; forget a2", seeds="a1 b1")
 
@@ -293,6 +296,7 @@ def test_of_two_removals_that_would_empty_a_rack_only_one_wins():
     assert sorted([held(cluster, "a1"), held(cluster, "a2")]) == [0, len(KEYS)]
 
 
+@pytest.mark.thorough
 def test_dead_nodes_keep_their_slots_while_only_they_may_have_some_writes():
     cluster = with_keys("a1 a2 b1 b2 c1 c2")
     key = next(key for key in KEYS if set(cluster.replicas("a1", key)) == {"a2", "b2", "c2"})
@@ -361,6 +365,7 @@ def test_all_nodes_restart_with_their_map_and_its_primaries():
     assert cluster.ask("c1", ["DEL", *KEYS]) == len(KEYS)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(("place", "former"), [("rack", "c"), ("datacenter", "dc1")])
 def test_an_empty_node_that_returns_in_another_rack_is_refused_and_keeps_its_share(place, former):
     cluster = with_keys()
@@ -385,6 +390,7 @@ def test_an_empty_node_that_returns_in_another_rack_is_refused_and_keeps_its_sha
 INCREMENT_TWO = "redis.call('INCR', KEYS[1]) return redis.call('INCR', ARGV[1])"
 
 
+@pytest.mark.thorough
 def test_scripts_reach_undeclared_keys_while_the_only_range_is_divided_and_united():
     cluster = SimCluster.started(seeds="a1 b1", settings=ONE_RACK, seed=3)
     settle(cluster)

@@ -40,6 +40,7 @@ def in_python(cluster: SimCluster) -> int:
     )
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("others_have_core", [True, False])
 @pytest.mark.parametrize("level", [ONE, QUORUM])
 @pytest.mark.parametrize("others", ["b1 c1", "a2 b1 b2"])

@@ -111,6 +111,7 @@ def test_acl_changes_reach_peers_without_an_open_link_before_the_reply():
     assert all([has_user(cluster, node) for node in cluster.nodes])
 
 
+@pytest.mark.thorough
 def test_acl_change_of_a_dead_node_still_reaches_peers_without_an_open_connection():
     cluster = idle()
     cluster.isolate("a1 b1 c1")
@@ -124,6 +125,7 @@ def test_acl_change_of_a_dead_node_still_reaches_peers_without_an_open_connectio
     cluster.wait_until(lambda: has_user(cluster, "a2"), within_s=23)  # a visit comes every 15 s
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("nodes", ["a1 a2 a3", "a1 a2 b1 b2", NODES])
 def test_a_wrong_clock_is_found_with_few_neighbours(nodes):
     cluster = idle(nodes, drift_s=1.0)

@@ -90,6 +90,7 @@ def count_of_all(name: str, *keys: str) -> list[str | int]:
     return [name, "return redis.call('DBSIZE')", len(keys), *keys]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("name", ["EVAL", "EVAL_RO"])
 def test_a_script_counts_all_keys_through_any_node_beside_writes(name: str) -> None:
     cluster, own, other = with_one_primary()
@@ -100,6 +101,7 @@ def test_a_script_counts_all_keys_through_any_node_beside_writes(name: str) -> N
             assert cluster.ask(node, count_of_all(name, *declared)) == len(KEYS)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("after_s", [0.0, 4.0])
 @pytest.mark.parametrize("declared", [0, 1])
 @pytest.mark.parametrize("name", ["EVAL", "EVAL_RO"])

@@ -34,6 +34,7 @@ def test_a_write_of_many_keys_changes_none_if_some_lack_a_quorum() -> None:
         assert unchanged(cluster) == len(KEYS), name
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("name", WRITES)
 def test_a_write_of_many_keys_that_a_partition_interrupts_gets_unknown(name: str) -> None:
     words = set()

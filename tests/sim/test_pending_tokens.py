@@ -51,6 +51,7 @@ def have_begun_a_ring(cluster, nodes):
     return any([cluster.logged("members.introduced", node) for node in nodes.split()])
 
 
+@pytest.mark.thorough
 def test_a_node_that_is_killed_while_it_copies_costs_no_replica():
     outcome = check(
         """
@@ -85,6 +86,7 @@ def test_the_nodes_of_a_new_rack_wait_for_each_other():
     assert is_readable(cluster)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("is_forgotten", [False, True])
 def test_a_new_rack_waits_for_a_node_that_is_killed_while_it_copies(is_forgotten):
     cluster = filled()
@@ -127,6 +129,7 @@ def test_an_empty_node_that_has_served_alone_copies_first_after_cluster_meet(ask
     assert is_readable(cluster)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("partitioner", ["slots", "murmur"])
 @pytest.mark.parametrize("is_completed", [False, True])
 def test_the_first_node_of_a_new_rack_gets_all_keys_only_after_rebalance(partitioner, is_completed):
@@ -147,6 +150,7 @@ def test_the_first_node_of_a_new_rack_gets_all_keys_only_after_rebalance(partiti
     assert cluster.stored_keys("b1") == (cluster.stored_keys("a1") if is_completed else set(KEYS))
 
 
+@pytest.mark.sampled("disk")
 @pytest.mark.parametrize("storage", ["memory", "disk"])
 def test_an_owner_with_edited_tokens_keeps_its_slots_until_the_new_owner_has_copied(storage):
     tokens = {"nodes.a1.tokens": (31,), "nodes.a2.tokens": (63,), "nodes.b1.tokens": (63,)}
@@ -241,6 +245,7 @@ def add_processes(cluster, rate=QUICKLY, seeds="a1"):
     cluster.configure({"cluster.processes": 2}, on="a2 a3")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("pause_s", [0.0, 0.5])
 def test_all_processes_of_a_new_machine_copy_first(pause_s):
     cluster = filled("a1 b1")

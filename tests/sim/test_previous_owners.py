@@ -21,6 +21,7 @@ def test_restored_replica_drops_no_key_for_the_gc_horizons_of_the_previous_owner
     )
 
 
+@pytest.mark.thorough
 def test_a_key_that_is_deleted_during_a_slow_edit_stays_deleted() -> None:
     """b1 copies from the previous ring, and the added nodes from b1."""
     story = check(
@@ -38,6 +39,7 @@ def test_a_key_that_is_deleted_during_a_slow_edit_stays_deleted() -> None:
     assert cluster.ask("a1", ["EXISTS", *deleted]) == 0 < len(deleted)
 
 
+@pytest.mark.thorough
 def test_a_backup_brings_no_key_back_to_the_new_owners_of_empty_slots() -> None:
     check(
         f"""
@@ -49,6 +51,7 @@ def test_a_backup_brings_no_key_back_to_the_new_owners_of_empty_slots() -> None:
     )
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("added", ["d1", "a2"])
 @pytest.mark.parametrize("restarts", ["a1 b1 c1", "a1,b1,c1", "c1,b1,a1"])
 def test_a_node_that_runs_on_after_an_undone_edit_brings_no_deleted_key_back(
@@ -66,6 +69,7 @@ def test_a_node_that_runs_on_after_an_undone_edit_brings_no_deleted_key_back(
     )
 
 
+@pytest.mark.thorough
 def test_a_deleted_majority_that_runs_on_keeps_its_writes_when_it_is_listed_again() -> None:
     five = "a1 b1 c1 d1 e1"
     check(
@@ -80,6 +84,7 @@ def test_a_deleted_majority_that_runs_on_keeps_its_writes_when_it_is_listed_agai
     )
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("seeds", [None, ""])
 def test_no_tombstone_is_collected_while_the_only_previous_replica_with_some_writes_is_stopped(seeds) -> None:
     check(
@@ -92,6 +97,7 @@ def test_no_tombstone_is_collected_while_the_only_previous_replica_with_some_wri
     )
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("other_keys", ["", "write a1 counter field; wait 0.2"])
 def test_a_backup_brings_no_deleted_key_back_after_the_other_replicas_were_rebuilt(other_keys: str) -> None:
     """Their slots do not differ from those of a1, and they must get its GC horizons all the same."""
@@ -111,6 +117,7 @@ def test_a_backup_brings_no_deleted_key_back_after_the_other_replicas_were_rebui
         assert sorted(cluster.ask(name, "KEYS *", level="DC_ONE")) == sorted(others)
 
 
+@pytest.mark.thorough
 def test_a_previous_owner_hands_no_deleted_key_over_from_its_backup() -> None:
     story = check(
         """
@@ -125,6 +132,7 @@ def test_a_previous_owner_hands_no_deleted_key_over_from_its_backup() -> None:
     assert story.stage.cluster.logged("ring.shed", "a1")
 
 
+@pytest.mark.thorough
 def test_a_new_replica_keeps_the_old_fields_of_a_hash_with_a_write_of_unknown_outcome() -> None:
     cluster = SimCluster.started("a1 b1 c1 x1", storage="disk", settings=COLLECTING)
     assert cluster.ask("a1", "HSET {t}hash old v", "SET {t}brief v PX 1") == "OK"

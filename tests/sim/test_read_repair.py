@@ -25,6 +25,7 @@ def read_all(cluster: SimCluster, node: str) -> set[str | None]:
     return replies
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("reader", ["a1", "b1", "c1"])
 def test_a_read_through_any_node_repairs_a_replica_that_lacks_the_key(reader: str) -> None:
     cluster = with_empty_b1(chance=1.0)

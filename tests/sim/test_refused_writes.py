@@ -96,6 +96,7 @@ def with_unstored_write(nodes: str, full: str, storage: str) -> SimCluster:
     return cluster
 
 
+@pytest.mark.sampled("rocksdb")
 @pytest.mark.parametrize("storage", ["rocksdb", "redis"])
 @pytest.mark.parametrize(
     ("nodes", "full"), [("a1", "a1"), *[("a1 b1 c1", full) for full in ("b1 c1", "a1 b1", "a1 b1 c1")]]

@@ -11,6 +11,7 @@ def members(cluster):
     return " ".join([node["name"] for node in cluster.status("b1")["nodes"]])
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("storage", ["memory", "disk"])
 @pytest.mark.parametrize("listed", ["a1 b1 c1", "a1 a3 b1 c1"])
 def test_an_edit_beside_a_dead_node_fails_no_quorum(listed, storage):
@@ -32,6 +33,7 @@ def test_an_edit_beside_a_dead_node_fails_no_quorum(listed, storage):
     assert not cluster.problems("b1")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("storage", ["memory", "disk"])
 @pytest.mark.parametrize("listed", ["b1", "a2 b1", "a2 b1 c2"])
 @pytest.mark.parametrize("nodes", ["a1 b1", "a1 b1 c1"])

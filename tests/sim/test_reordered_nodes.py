@@ -11,6 +11,7 @@ RINGS = [("a1 a2", "slots"), ("a1 a2", "murmur"), (SIX, "slots"), (SIX, "murmur"
 MOVED_AFTER_A_BACKUP = "backup old a1; kill; edit a2 a1; start; wait 10; kill; restore old a1"
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("nodes", "partitioner"), RINGS)
 def test_reordered_nodes_exchange_their_ranges(nodes: str, partitioner: str) -> None:
     reordered = " ".join(reversed(nodes.split()))
@@ -27,6 +28,7 @@ def test_a_slot_that_a_token_divides_is_learned_by_the_owner_of_its_other_part()
     check("kill; edit a3 a1 a2; start", nodes="a1 a2 a3", settings={"cluster.partitioner": "murmur"})
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("nodes", "partitioner"), RINGS)
 def test_nodes_with_swapped_disks_copy_their_ranges_before_they_serve(nodes: str, partitioner: str) -> None:
     story = check(
@@ -73,6 +75,7 @@ def test_a_node_keeps_its_range_while_the_previous_owner_of_its_new_one_is_down(
     story.then("settle")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("is_undone", [False, True])
 def test_a_range_that_has_moved_between_two_backups_needs_an_accepted_loss(is_undone: bool) -> None:
     lacks = "start; wait 5; expect-waiting a1 from before their move (a2)"
@@ -85,6 +88,7 @@ def test_a_range_that_has_moved_between_two_backups_needs_an_accepted_loss(is_un
     )
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("restarted", ["", "a3", "a1 a2 a3"])
 def test_an_added_node_waits_for_a_range_that_its_restored_previous_owner_lacks(restarted: str) -> None:
     before_its_first_snapshot = f"kill {restarted}; wipe a3; start; wait 10" if restarted else ""
@@ -118,6 +122,7 @@ def test_a_rack_switches_only_when_all_its_new_owners_have_copied() -> None:
     assert (cluster.replicas("a1", "{c}"), cluster.ask("a1", "GET {c}")) == (["a3"], "v")
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("restart", ["", "restart a1 a3; wait 5"])
 def test_a_node_that_was_down_during_two_edits_gets_its_slots_from_their_last_owners(restart: str) -> None:
     check(
@@ -131,6 +136,7 @@ def test_a_node_that_was_down_during_two_edits_gets_its_slots_from_their_last_ow
     )
 
 
+@pytest.mark.thorough
 def test_a_replica_that_was_down_during_an_undone_edit_makes_no_quorum_without_its_writes() -> None:
     check(
         """
@@ -141,6 +147,7 @@ def test_a_replica_that_was_down_during_an_undone_edit_makes_no_quorum_without_i
     )
 
 
+@pytest.mark.thorough
 def test_replicas_that_were_down_during_an_edit_make_no_quorum_without_its_writes() -> None:
     story = check(
         """
@@ -153,6 +160,7 @@ def test_replicas_that_were_down_during_an_edit_make_no_quorum_without_its_write
     assert story.stage.cluster.ask("a1", "DBSIZE") > 16, "some of the writes were acknowledged"
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("edited", ["a2 a1 b1 b2 c1 c2", "a1 a2 b2 b1 c1 c2"])
 def test_replica_that_lost_writes_is_not_the_only_source_of_a_moving_range(edited: str) -> None:
     check(
@@ -175,6 +183,7 @@ def from_before_two_edits(command: str) -> tuple[Outcome, list[str]]:
     return story.then("wait 5; kill; restore old a2; edit a1 a3 a2 a4"), moved
 
 
+@pytest.mark.thorough
 def test_an_older_copy_waits_for_the_node_that_had_its_slots_in_between() -> None:
     story, moved = from_before_two_edits("SET {} new")
 
@@ -190,6 +199,7 @@ def test_an_older_copy_waits_for_the_node_that_had_its_slots_in_between() -> Non
     assert set(cluster.ask("a2", ["MGET", *moved], level="DC_ONE")) == {"new"}
 
 
+@pytest.mark.thorough
 def test_an_older_copy_that_starts_first_loses_the_keys_that_were_deleted_in_between() -> None:
     story, moved = from_before_two_edits("DEL {}")
 

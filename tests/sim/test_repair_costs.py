@@ -110,6 +110,7 @@ CASES = [(kind, way) for kind in FILL for way in (by_a_sync, by_a_read)]
 CASES += [(kind, way) for kind in NEXT for way in (by_a_gap, by_a_transactions_gap)]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("kind", "way"), CASES)
 def test_repair_of_a_large_collection_sends_only_the_lost_elements(kind: str, way: Way) -> None:
     cluster = filled(kind, has_servers=kind in ("stream", "set"))
@@ -118,6 +119,7 @@ def test_repair_of_a_large_collection_sends_only_the_lost_elements(kind: str, wa
         way(cluster, kind)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("comparing", ["a1", "c1"])
 @pytest.mark.parametrize("kind", [*FILL, "replaced list"])
 def test_anti_entropy_on_a_large_collection_sends_only_the_lost_elements(kind: str, comparing: str) -> None:
@@ -135,6 +137,7 @@ def test_a_collection_whose_deletion_was_lost_is_not_sent(way: Way) -> None:
         way(cluster, "list")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("kind", FILL)
 def test_a_returning_replica_is_sent_the_elements_that_it_missed(kind: str) -> None:
     cluster = filled(kind, has_servers=kind in ("stream", "set"))
@@ -160,6 +163,7 @@ def test_a_replica_on_which_a_collection_has_expired_gets_all_of_it_again(change
     assert cluster.ask("c1", "HLEN k", level="DC_ONE") == SIZE - 1
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("kind", FILL)
 def test_commit_of_an_unknown_write_does_not_send_the_whole_collection(kind: str) -> None:
     cluster = filled(kind, has_servers=kind in ("stream", "set"))
@@ -174,6 +178,7 @@ def test_commit_of_an_unknown_write_does_not_send_the_whole_collection(kind: str
     assert cluster.logged("doubt.kept")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("kind", "nodes"), [*[(kind, "a1 b1 c1") for kind in NEXT], ("list", "a1 b1 c1 d1 e1")]
 )
@@ -222,6 +227,7 @@ ROLLED_BACK = {
 }
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("is_killed", [False, True], ids=["cut off", "killed"])
 @pytest.mark.parametrize(("kind", "later"), [*NEXT.items(), *[(kind, "SET {k}other 1") for kind in FILL]])
 def test_rollback_of_an_unknown_write_sends_only_the_differing_elements(
@@ -248,6 +254,7 @@ def test_rollback_of_an_unknown_write_sends_only_the_differing_elements(
     assert cluster.connect("a1", "DC_ONE").pipeline(*reads) == expected
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("is_back", [False, True])
 @pytest.mark.parametrize("level", ["DC_ONE", "DC_QUORUM"])
 def test_cross_shard_rpoplpush_sends_the_whole_list_only_if_a_late_write_may_replace_it(
@@ -294,6 +301,7 @@ def test_undone_script_does_not_make_a_later_repair_send_the_whole_list(later: l
     assert cluster.ask("c1", "LPOS k undone", level="DC_ONE") is None
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("storage", ["memory", "redis"])
 @pytest.mark.parametrize("form", ["{k}%d", "{k%d}"], ids=["one slot", "all slots"])
 def test_a_sync_sends_only_the_keys_that_differ(form: str, storage: str) -> None:

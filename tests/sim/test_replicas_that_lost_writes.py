@@ -38,6 +38,7 @@ def test_a_replica_without_its_disk_makes_no_quorum_with_a_restarted_peer() -> N
     assert_no_quorum(steps, "a1 b1").then("settle")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("restart", ["", "restart; wait 5"])
 def test_a_replica_that_was_restored_from_a_backup_makes_no_quorum(restart: str) -> None:
     steps = f"backup old b1; {C1_MISSES_WRITES}; kill; restore old b1; start b1 c1; wait 5; {restart}"
@@ -49,6 +50,7 @@ def test_a_wiped_replica_still_makes_no_quorum_after_a_restart_during_its_initia
     assert_no_quorum(steps, "b1 c1").then("settle")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("restart", ["", "stop b1; start b1; wait 5"])
 @pytest.mark.parametrize("loss", ["restore old b1", "wipe b1"])
 def test_a_peer_notices_an_old_copy_of_a_disk_although_its_node_began_alone(loss: str, restart: str) -> None:
@@ -72,6 +74,7 @@ def test_a_majority_with_backups_does_not_wait_for_a_stopped_replica(gap_s: floa
     check(f"backup last; kill; restore last b1 c1; start b1; wait {gap_s}; start c1; wait 5; read b1; end")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("nodes", ["a1 b1", "a1 b1 c1"])
 @pytest.mark.parametrize("gap_s", [0, 5])
 @pytest.mark.parametrize("blocks", [False, True], ids=["SET", "BLPOP"])

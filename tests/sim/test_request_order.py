@@ -89,6 +89,7 @@ def take_over(cluster: SimCluster, primary: str, home: str) -> None:
         cluster.wait(1)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("level", [ONE, QUORUM])
 @pytest.mark.parametrize(
     ("nodes", "fault", "has_core"),
@@ -112,6 +113,7 @@ def test_pipelined_requests_run_in_order_during_a_fault(
     client.judge(may_lose=level == ONE and fault in (crash, take_over))
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(("token", "level"), [(31, ONE), (5, ONE), (5, QUORUM)])
 def test_pipelined_requests_run_in_order_while_the_ring_changes(token: int, level: str) -> None:
     """The keys are in slot 13 of 64, so they move if the old nodes have the token 5."""
@@ -129,6 +131,7 @@ def test_pipelined_requests_run_in_order_while_the_ring_changes(token: int, leve
     client.judge()
 
 
+@pytest.mark.thorough
 def test_a_node_that_is_cut_off_from_the_primary_forwards_through_peers() -> None:
     cluster = SimCluster.started()
     primary, _, home = cluster.replicas("a1", "k")
@@ -144,6 +147,7 @@ def test_a_node_that_is_cut_off_from_the_primary_forwards_through_peers() -> Non
     client.judge()
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("ahead_s", "has_core"), [(0, True), (-3, False), (3, False), (3, True)])
 @pytest.mark.parametrize("fault", ["pause", "cut"])
 def test_a_write_that_was_given_up_does_not_run_later(fault: str, ahead_s: float, has_core: bool) -> None:

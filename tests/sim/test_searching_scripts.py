@@ -27,6 +27,7 @@ for _ = 1, ARGV[1] do at = redis.call('GET', 'n' .. at) end
 return at"""
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("name", SUMS)
 def test_script_that_uses_each_value_needs_few_trial_runs(name: str) -> None:
     cluster, ids = SimCluster.started(SIX), [str(at) for at in range(1, 201)]

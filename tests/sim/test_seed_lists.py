@@ -72,6 +72,7 @@ def test_a_seed_under_another_host_name_can_be_the_first_to_join():
     assert owners(cluster) == "a1 b1"
 
 
+@pytest.mark.sampled("disk")
 @pytest.mark.parametrize("storage", ["memory", "disk"])
 def test_an_empty_node_that_served_before_its_seeds_joins_their_rack(storage):
     cluster = SimCluster("a1 a2 b1", seeds="a2 b1", storage=storage)
@@ -200,6 +201,7 @@ def test_a_node_that_is_its_own_only_seed_says_so_once_there_are_others():
     assert only_seeds(cluster) == ["a1"]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("seeds", ["", "a1", "a1 a2", "a1 b1"])
 def test_the_processes_of_one_machine_are_no_seeds_for_each_other(seeds):
     cluster = SimCluster("a1 a2 b1", seeds=seeds, storage="disk")

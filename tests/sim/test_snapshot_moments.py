@@ -31,6 +31,7 @@ def test_an_unknown_transaction_in_one_snapshot_is_rolled_back_by_the_later_snap
         assert cluster.ask(node, "MGET {t}a {t}b {t}c", level="DC_ONE") == ["95", "100", "105"]
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("seed", range(1 + int(os.environ.get("SIM_LONG", "0"))))
 def test_an_orderly_stop_of_one_node_after_the_other_tears_no_transaction(seed: int) -> None:
     cluster, rng = (

@@ -33,6 +33,7 @@ def sorted_under_writes(command: str, level: str, timeout_s: float = 2.0) -> Any
     return replies[0]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("level", [ONE, QUORUM])
 def test_sort_ends_while_others_add_elements(level: str) -> None:
     assert sorted_under_writes("SORT feed BY weight* GET weight*", level) == [None] * 20
@@ -89,6 +90,7 @@ def test_sort_pattern_with_a_hash_tag_after_the_star_finds_keys_of_all_primaries
     assert client.ask("MULTI", f"SORT_RO {{t}}ids BY nosort GET {pattern}", "EXEC") == [["v"] * 8]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("is_at_primary", [True, False], ids=["here", "forwarded"])
 @pytest.mark.parametrize("command", ["SORT_RO", "SORT"])
 def test_sort_on_one_hash_tag_ends_while_transactions_lock_its_keys(

@@ -20,6 +20,7 @@ REQUESTS = {
 }
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("seed", range(10))
 def test_nodes_that_all_lack_cpu_mark_no_peer_down_and_fail_no_request(seed):
     # Each step of a request can meet a pause of almost a second, so the default would end some of them.
@@ -50,6 +51,7 @@ def test_nodes_that_all_lack_cpu_mark_no_peer_down_and_fail_no_request(seed):
     assert events.isdisjoint({"peer.down", "peer.limbo", "clock.off", "node.state"})
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("name", REQUESTS)
 @pytest.mark.parametrize("after_ms", [0, 1, 300])
 def test_a_primary_that_was_suspended_and_replaced_returns_no_old_value(name, after_ms):

@@ -58,6 +58,7 @@ def bring_back(cluster: SimCluster) -> None:
     cluster.resume()
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("level", ["DC_ONE", "DC_QUORUM"])
 @pytest.mark.parametrize("healthy", ["a1", "b1"])
 def test_failover_stalls_no_range_that_keeps_its_primary(healthy: str, level: str) -> None:
@@ -70,6 +71,7 @@ def test_failover_stalls_no_range_that_keeps_its_primary(healthy: str, level: st
     assert writer.longest_s < 3 * ROUND_TRIP_S
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("fault", ["isolate", "pause"])
 @pytest.mark.parametrize("healthy", ["a1", "b1"])
 def test_return_of_a_node_stalls_no_range_that_keeps_its_primary(healthy: str, fault: str) -> None:
@@ -85,6 +87,7 @@ def test_return_of_a_node_stalls_no_range_that_keeps_its_primary(healthy: str, f
     assert writer.longest_s < 3 * ROUND_TRIP_S
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("nodes", "fault"), [("a1 b1 c1", "isolate"), ("a1 b1 c1", "pause"), ("a1 c1", "pause")]
 )
@@ -98,6 +101,7 @@ def test_returning_node_is_primary_only_when_it_has_caught_up(nodes: str, fault:
     assert len(cluster.stored_keys("c1")) >= BACKLOG
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("fault", ["isolate", "pause"])
 def test_lagging_node_is_primary_if_no_other_replica_is_up(fault: str) -> None:
     cluster = distant()
@@ -112,6 +116,7 @@ def test_lagging_node_is_primary_if_no_other_replica_is_up(fault: str) -> None:
     assert cluster.ask("c1", f"SET {key} value", level="DC_ONE") == "OK"
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("nodes", ["a1 c1", "a1 b1 c1"])
 def test_node_that_stayed_keeps_its_ranges_when_another_returns(nodes: str) -> None:
     cluster = distant(nodes)

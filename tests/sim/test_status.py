@@ -39,6 +39,7 @@ def test_memory_that_was_full_for_a_moment_is_an_incident(command: str | list, n
     assert text.endswith("has refused 1 write for lack of memory")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("script", ["while true do end", "return string.rep('x', 2^30)"])
 def test_a_script_that_is_stopped_is_an_incident(script: str) -> None:
     cluster = SimCluster.started("a1")

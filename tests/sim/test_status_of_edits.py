@@ -21,6 +21,7 @@ def replacing_c1_without_b1():
     return cluster
 
 
+@pytest.mark.thorough
 def test_a_replacement_beside_a_stopped_node_only_asks_to_start_that():
     cluster = replacing_c1_without_b1()
 
@@ -37,6 +38,7 @@ def test_a_replacement_beside_a_stopped_node_only_asks_to_start_that():
     assert cluster.problems("a1") == {"nodes_left": "c1 has left, and can be stopped"}
 
 
+@pytest.mark.thorough
 def test_a_node_that_falls_silent_after_its_refusal_is_down():
     cluster = replacing_c1_without_b1()
     cluster.isolate("c1")
@@ -44,6 +46,7 @@ def test_a_node_that_falls_silent_after_its_refusal_is_down():
     assert "c1 is down" in cluster.problems("c2")["node_down"]
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("accepts_loss", [False, True])
 @pytest.mark.parametrize("nodes", ["a1 b1", "a1 b1 c1"])
 def test_a_new_node_forces_out_no_node_that_refuses_it(nodes, accepts_loss):
@@ -60,6 +63,7 @@ def test_a_new_node_forces_out_no_node_that_refuses_it(nodes, accepts_loss):
     assert "give it to the deleted nodes" in details(cluster, "b1")["move_stuck"]
 
 
+@pytest.mark.thorough
 def test_deleted_nodes_must_keep_running_until_they_have_left():
     cluster = SimCluster.started("a1 a2 b1 b2 c1")
     cluster.edit("a2 b2 c1")

@@ -58,6 +58,7 @@ def test_every_promise_is_kept_in_short_storms(kind: str, first: int) -> None:
     check_all(kind, seeds(first, SHORT_A_TEST, FIRST + KIND_SEEDS), SHORT)
 
 
+@pytest.mark.thorough
 @pytest.mark.usefixtures("all_slots")
 def test_every_promise_is_kept_with_all_slots() -> None:
     broken = Storm(FIRST, LONG).run()

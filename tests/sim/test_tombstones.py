@@ -36,6 +36,7 @@ def wait_collected(cluster: SimCluster, count: int, within_s: int = 12) -> None:
     pytest.fail(f"{left} tombstones are left, and {collected} of {count} were collected")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("nodes", "copies"), [("a1", 1), ("a1 b1 c1", 3), ("a1 b1 x1 y1", 4), ("a1 b1 b2 c1", 3)]
 )
@@ -65,6 +66,7 @@ def test_an_emptied_collection_is_forgotten_before_its_expiry_time(nodes: str) -
         assert (new, kept > 8000) == (-1, True)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("fault", ["isolate", "pause", "kill"])
 def test_tombstones_wait_for_a_replica_that_is_down(fault: str) -> None:
     cluster = SimCluster.started(settings=COLLECTING)
@@ -90,6 +92,7 @@ def test_tombstones_wait_for_a_replica_that_is_down(fault: str) -> None:
     assert [cluster.stored_keys(name) for name in cluster.nodes] == [{"n"}] * 3
 
 
+@pytest.mark.thorough
 @pytest.mark.usefixtures("all_slots")
 def test_a_snapshot_from_before_a_collection_brings_nothing_back() -> None:
     cluster = SimCluster.started(storage="snapshots", settings=COLLECTING)
@@ -137,6 +140,7 @@ def counters(cluster: SimCluster) -> set[str | None]:
     return {cluster.ask(name, read, level="DC_ONE") for name in cluster.nodes for read in reads}
 
 
+@pytest.mark.thorough
 def test_new_counts_survive_the_return_of_the_only_replica_that_has_collected() -> None:
     cluster = with_seeds()
     collect_beside_the_counters(cluster)
@@ -157,6 +161,7 @@ def test_new_counts_survive_the_return_of_the_only_replica_that_has_collected() 
     assert counters(cluster) == {"100"}
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("is_counted_again", [False, True])
 def test_deleted_counts_do_not_return_from_a_backup_that_starts_first(is_counted_again: bool) -> None:
     cluster = with_seeds()

@@ -136,6 +136,7 @@ def test_a_slow_direct_handshake_is_not_replaced_by_another_tunnel():
     assert len(cluster.logged("peer.tunnel")) == 2
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("firewall", ["drop", "reject"])
 @pytest.mark.parametrize(
     ("nodes", "sources", "targets"),

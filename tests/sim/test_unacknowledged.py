@@ -14,6 +14,7 @@ CASES = [
 """A write, a second one that changes nothing, and the reply that tells of the first."""
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("has_core", [True, False])
 @pytest.mark.parametrize("is_cut", [True, False], ids=["the others are cut off", "the others answer"])
 @pytest.mark.parametrize("level", ["DC_QUORUM", "DC_SAFE_QUORUM"])

@@ -10,6 +10,7 @@ from trio_dynomite.testing.sim_cluster import SimCluster
 THREE = "a1 b1 c1"
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(("new", "has_core"), [("b2", True), ("a2", False), ("n1", True)])
 def test_a_switch_fails_no_write_that_changes_nothing(new, has_core):
     cluster = SimCluster.started(THREE, seeds=THREE, has_core=has_core)
@@ -34,6 +35,7 @@ def test_a_switch_fails_no_write_that_changes_nothing(new, has_core):
     assert min(answered_s.values()) > cluster.now_s - 0.2
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("seed", [1, 7, 10, 12])
 def test_a_switch_fails_no_attempt_at_a_contended_lock(seed):
     cluster, rng = SimCluster.started(THREE, seeds=THREE, seed=seed), Random(seed)

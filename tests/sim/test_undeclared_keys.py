@@ -22,6 +22,7 @@ FOLLOW = "return redis.call('GET', redis.call('GET', ARGV[1]))"
 ONE_REPLICA_SET = {"cluster.primaries": "one rack"}
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("has_one_replica_set", [False, True])
 def test_sort_reads_no_old_value_of_a_key_locked_by_a_transaction(has_one_replica_set: bool) -> None:
     cluster = (

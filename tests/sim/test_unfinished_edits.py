@@ -60,6 +60,7 @@ def test_a_node_with_the_former_list_counts_for_quorums() -> None:
     assert values(cluster, "a1", moved) == {"v"}
 
 
+@pytest.mark.thorough
 def test_all_keys_are_listed_before_the_last_node_has_restarted() -> None:
     story = check("""
         wait 2; edit a1 a2 b1 c1; start a2; wait 5; restart a1; wait 5; restart b1; wait 5
@@ -84,6 +85,7 @@ def with_an_unknown_write(*, at: str, missing: str) -> tuple[SimCluster, str]:
     return cluster, key
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(("early", "late"), [("a1", "c1 b1"), ("a1 b1", "c1")])
 def test_an_unknown_write_that_waits_for_a_replica_keeps_no_other_range_from_serving(
     early: str, late: str
@@ -113,6 +115,7 @@ def test_an_unknown_write_in_other_slots_keeps_no_primary_from_writing() -> None
     assert set(cluster.ask_each("a1", [f"SET {other} new" for other in keys_of(cluster, "a1")])) == {"OK"}
 
 
+@pytest.mark.thorough
 def test_writes_succeed_and_status_names_the_nodes_that_have_not_restarted() -> None:
     cluster, _ = filled()
     cluster.edit(WITHOUT_B2)

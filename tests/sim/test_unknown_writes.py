@@ -69,6 +69,7 @@ def test_an_unknown_transaction_is_rolled_back_if_a_successor_has_written(level:
     assert len(cluster.logged("doubt.withdrawn")) == 1
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("level", [QUORUM, "DC_SAFE_QUORUM"])
 def test_an_unknown_mset_is_rolled_back_in_five_racks(level: str) -> None:
     cluster, (first, second, *_) = with_accounts(FIVE_RACKS)
@@ -175,6 +176,7 @@ def test_a_replica_that_restarted_empty_does_not_let_a_replaced_primary_keep_its
     assert not cluster.logged("doubt.kept")
 
 
+@pytest.mark.thorough
 def test_a_rollback_from_a_lagging_replica_loses_no_acknowledged_write() -> None:
     cluster, (first, second, lagging, *others) = with_accounts(FIVE_RACKS)
     write_alone(cluster, first, "RPUSH {t}l unknown")
@@ -241,6 +243,7 @@ def test_an_unknown_transaction_is_rolled_back_after_a_crash_of_all_nodes(
 STORAGES_THAT_FILL = pytest.mark.parametrize("storage", ["synced-redis", "rocksdb"])
 
 
+@pytest.mark.sampled("rocksdb")
 @STORAGES_THAT_FILL
 @pytest.mark.parametrize("is_urgent", [False, True], ids=["at the end of the turn", "within the turn"])
 def test_a_write_that_its_primary_has_not_stored_reaches_no_replica(storage: str, is_urgent: bool) -> None:
@@ -283,6 +286,7 @@ def with_unstored_write(storage: str) -> tuple[SimCluster, list[str]]:
     return cluster, [first, second, third]
 
 
+@pytest.mark.sampled("rocksdb")
 @STORAGES_THAT_FILL
 def test_a_write_that_its_primary_has_not_stored_is_not_kept_by_one_replica_alone(storage: str) -> None:
     cluster, (first, second, third) = with_unstored_write(storage)
@@ -404,6 +408,7 @@ def test_an_empty_node_waits_while_its_only_source_has_an_unknown_write() -> Non
     assert cluster.ask("x1", "MGET {t}a {t}b") == ["90", "110"]
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("is_rolled_back", [False, True], ids=["kept", "rolled back"])
 def test_tombstones_of_an_unknown_write_are_collected_only_after_its_outcome(is_rolled_back: bool) -> None:
     settings = {"repair.interval": 0.2, "repair.tombstone_grace": 0.5}

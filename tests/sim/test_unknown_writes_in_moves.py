@@ -48,6 +48,7 @@ def healed_balances(cluster: SimCluster) -> list[int]:
     return list(map(int, values))
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("restarts", [False, True], ids=["cut off", "restarted"])
 @pytest.mark.parametrize("change", [*DIVISIONS, "a rack is added", "a replica is forgotten"])
 def test_an_unknown_transaction_is_rolled_back_after_a_change_of_the_ring(
@@ -63,6 +64,7 @@ def test_an_unknown_transaction_is_rolled_back_after_a_change_of_the_ring(
     assert healed_balances(cluster) == [95, 100, 105]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("change", DIVISIONS)
 def test_a_write_to_one_part_of_a_divided_range_rolls_all_of_an_unknown_transaction_back(change: str) -> None:
     cluster, replicas = with_unknown_transfer()

@@ -28,6 +28,7 @@ def events(cluster: SimCluster, event: str, name: str) -> list[dict]:
     return [literal_eval(line.split(maxsplit=3)[3]) for line in cluster.logged(event, name)]
 
 
+@pytest.mark.thorough
 def test_an_empty_node_copies_no_record_from_two_peers() -> None:
     cluster = filled_and_without("c1")
     before = cluster.bytes_sent
@@ -39,6 +40,7 @@ def test_an_empty_node_copies_no_record_from_two_peers() -> None:
     assert VALUE_BYTES < (cluster.bytes_sent - before) / KEYS < 1.6 * VALUE_BYTES
 
 
+@pytest.mark.thorough
 def test_the_initial_sync_copies_from_its_own_datacenter() -> None:
     cluster = filled_and_without("z1", "a1 b1 c1 x1 y1 z1")
     cluster.log.clear()
@@ -52,6 +54,7 @@ def test_the_initial_sync_copies_from_its_own_datacenter() -> None:
     assert sum(sync["records"] for sync in syncs) == KEYS
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(("has_backup", "copying"), [(False, "WRITES_ONLY"), (True, "RESUMING")])
 def test_a_syncing_node_reports_its_state_and_serves_no_reads(has_backup: bool, copying: str) -> None:
     cluster = SimCluster.started(seed=5, storage="disk" if has_backup else "memory")

@@ -91,6 +91,7 @@ def test_a_wiped_node_is_no_quorum_while_its_seeds_are_stopped():
     assert_whole(cluster)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("seeds", "has_quorum"), [("a1 b1 c1", True), ("a1 c1 d1", False)])
 def test_two_wiped_nodes_name_their_stopped_seeds_and_wait_for_most(seeds, has_quorum):
     cluster = on_disks("a1 b1 c1 d1", seeds)
@@ -132,6 +133,7 @@ def test_a_wiped_node_names_the_seeds_for_which_it_waits():
     )
 
 
+@pytest.mark.thorough
 def test_a_wiped_node_without_a_list_does_not_confirm_the_wiped_one_that_calls_it():
     cluster = on_disks("a1 b1 c1 d1 e1")
     fill(cluster, "a1")
@@ -149,6 +151,7 @@ def test_a_wiped_node_without_a_list_does_not_confirm_the_wiped_one_that_calls_i
     assert values(cluster, "b1", ONE) == {"paid"}
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("is_list_empty", [False, True])
 def test_a_wiped_rack_is_no_quorum_while_its_other_seed_is_stopped(is_list_empty):
     nodes = "a1 a2 b1 b2 c1 c2"
@@ -171,6 +174,7 @@ def test_a_wiped_rack_is_no_quorum_while_its_other_seed_is_stopped(is_list_empty
     assert values(cluster, "a1") == {"paid"}
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("after_s", [0.0, 0.0008, 0.002])
 def test_a_wiped_node_is_no_quorum_although_it_crashed_with_an_outdated_one_just_after_meeting(after_s):
     cluster = on_disks(seeds="a1")
@@ -196,6 +200,7 @@ def test_a_wiped_node_is_no_quorum_although_it_crashed_with_an_outdated_one_just
 # Members
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("alone_s", [5.0, 0.0])
 def test_a_node_that_joins_a_wiped_one_removes_no_stopped_owner(alone_s):
     cluster = on_disks()
@@ -214,6 +219,7 @@ def test_a_node_that_joins_a_wiped_one_removes_no_stopped_owner(alone_s):
     assert [one["owned_ratio"] > 0 for one in cluster.status("a1")["nodes"]] == [True] * 4
 
 
+@pytest.mark.sampled("disk")
 @pytest.mark.parametrize("storage", ["memory", "disk"])
 def test_an_empty_node_whose_seeds_have_all_left_begins_no_second_cluster(storage):
     check(
@@ -226,6 +232,7 @@ def test_an_empty_node_whose_seeds_have_all_left_begins_no_second_cluster(storag
     )
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("down_s", [4.5, 5.0])
 def test_seeds_that_all_restart_empty_wait_for_the_running_nodes(down_s):
     check(
@@ -262,6 +269,7 @@ def test_a_new_cluster_of_wiped_nodes_reports_the_one_with_the_data_and_can_be_u
 # Writes and deletions of a node that runs alone
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("wiped", "key", "size"), [("a1", "k", 1), ("b1", "k", 1), ("c1", "k", 5000), ("a1", "other", 1)]
 )
@@ -296,6 +304,7 @@ def test_collections_that_a_wiped_node_begins_alone_delete_no_older_elements(siz
         assert cluster.ask_each(node, [f"SCARD {KEYS[0]}", f"HLEN {KEYS[1]}"], ONE) == [2 * size, 2]
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(("wiped", "others", "seeds"), [("a1 b1", "c1", "a1 b1 c1"), ("a1", "b1 c1", "a1")])
 @pytest.mark.parametrize("when", ["before they meet", "before the others have read them"])
 def test_wiped_nodes_that_restart_delete_no_keys_of_others(wiped, others, seeds, when):

@@ -138,6 +138,7 @@ def keys_of(client: Virtual, name: str, count: int = 20) -> list[str]:
     return [next(found) for _ in range(count)]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("seed", range(2))
 def test_no_read_fails_and_no_write_is_done_twice(seed: int) -> None:
     rng = Random(seed)
@@ -387,6 +388,7 @@ def second(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> I
     return client
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("level", ["", "DC_ONE"])
 @pytest.mark.parametrize("killed", [[], ["node2"], ["node2", "node3"]], ids=len)
 def test_writes_leave_the_datacenter_only_if_all_its_nodes_fail(second, killed, level) -> None:

@@ -183,6 +183,7 @@ def test_large_values_are_compressed(cluster: FakeCluster, driver: str) -> None:
     run(driver, cluster.url, program, decode_responses=True, compress=1000)
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @every_driver
 def test_write_also_to_copies_the_given_share_of_writes_to_a_second_cluster(

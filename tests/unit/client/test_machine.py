@@ -286,6 +286,7 @@ def _trio_task() -> object:
     return trio.lowlevel.current_task() if trio.lowlevel.in_trio_task() else None
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @every_driver
 @pytest.mark.parametrize("seed", range(ceil(TIMES)))
@@ -350,6 +351,7 @@ def test_asyncio_client_ends_after_an_interruption_while_it_started_a_task(steps
     asyncio.run(main())
 
 
+@pytest.mark.thorough
 @pytest.mark.slow
 def test_trio_client_ends_after_interrupt_at_any_closing_step() -> None:
     def ring() -> None:

@@ -16,6 +16,7 @@ def cut_off(cluster: FakeCluster, name: str) -> None:
     cluster._run_in_thread(lambda: (cluster._cluster.simulation.isolate([name]), cluster._cluster.run_for(5)))
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize(("is_connected", "region"), [(True, ""), (False, ""), (True, "us-east-1")])
 def test_client_leaves_its_nearest_node_when_that_is_cut_off(
@@ -55,6 +56,7 @@ def test_client_that_only_runs_scripts_leaves_a_cut_off_node() -> None:
         wait_until(all_work, "the client follows the majority")
 
 
+@pytest.mark.thorough
 @pytest.mark.slow
 @pytest.mark.parametrize("datacenter", ["dc1", "dc2"])
 def test_client_writes_only_to_the_primaries_of_its_datacenter(datacenter: str, monkeypatch) -> None:

@@ -94,6 +94,7 @@ def address() -> Iterator[tuple[str, int]]:
         yield cluster.addresses["node1"]
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("protocol", [2, 3, None])
 @pytest.mark.parametrize(

@@ -61,6 +61,7 @@ def rows(cluster: FakeCluster, *names: str) -> list[dict[str, str]]:
     ]
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @every_driver
 @pytest.mark.parametrize("partitioner", ["slots", "murmur"])

@@ -48,6 +48,7 @@ def begun(ks: StoreKeyspace, request: str) -> Iterator[bytes]:
     return raised.value.take()[1]
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize(("is_python", "resp"), [(False, 2), (False, 3), (True, 2)])
 @pytest.mark.parametrize("kind", WRITES)

@@ -46,6 +46,7 @@ def primary_of(cluster: Simulation, key: bytes) -> str:
     return next(name for name in NODES if cluster.nodes[name].coordinator.table.of_key(key).is_primary)
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("waiter", NODES)
 @pytest.mark.parametrize("writer", NODES)
@@ -132,6 +133,7 @@ def by_turns(cluster: Simulation, count: int) -> list[bytes]:
     return [next(key for key in keys if primary_of(cluster, key) == NODES[at % 3]) for at in range(count)]
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("push", "pop"),
@@ -175,6 +177,7 @@ def test_blpop_waits_for_the_failover_of_its_first_key_before_it_tries_later_key
     assert parsed(cluster.ask(NODES[1], QUORUM, b"BLPOP", *keys, b"0"))[0] == keys[0]
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("resp", [2, 3])
 @pytest.mark.parametrize("level", [Level.DC_ONE, QUORUM])

@@ -145,6 +145,7 @@ def test_changes_kept_for_large_values_after_transactions_take_bounded_memory(
     assert 50_000 < sum([len(body) for trail in kept for body in trail.bodies]) <= 100_000
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("successor", ["native", "python", "on a server", "lending"])
 def test_tombstone_collection_by_an_isolated_primary_deletes_no_new_counter(
     successor: str, monkeypatch: pytest.MonkeyPatch

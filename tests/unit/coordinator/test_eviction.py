@@ -50,6 +50,7 @@ def fill(made: Simulation, count: int, *options: bytes, prefix: bytes = b"k") ->
     return written
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("policy", ["allkeys-lru", "allkeys-lfu", "allkeys-random"])
 def test_eviction_keeps_replicas_equal_and_within_maxmemory(policy: str) -> None:
     made = cluster(policy)
@@ -63,6 +64,7 @@ def test_eviction_keeps_replicas_equal_and_within_maxmemory(policy: str) -> None
         assert len(live(made, name)) < 250
 
 
+@pytest.mark.thorough
 def test_a_node_without_the_core_keeps_its_share_of_the_keys() -> None:
     made = Simulation(layout([1, 1, 1]), 1)
     made.nodes["d1r1n1"].has_core = False
@@ -91,6 +93,7 @@ def test_collections_count_as_much_as_on_a_replica_without_the_core(form: str) -
     assert 1 <= first.coordinator.eviction.used / second.coordinator.eviction.used < 1.7
 
 
+@pytest.mark.thorough
 def test_lru_keeps_new_and_recently_read_keys() -> None:
     made = cluster("allkeys-lru")
     names = list(made.nodes)
@@ -107,6 +110,7 @@ def test_lru_keeps_new_and_recently_read_keys() -> None:
     assert len(set(written[:100]) & set(left)) < 20
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("policy", ["allkeys-lru", "allkeys-lfu"])
 def test_lru_counts_reads_at_other_replicas(policy: str) -> None:
     made = cluster(policy)
@@ -122,6 +126,7 @@ def test_lru_counts_reads_at_other_replicas(policy: str) -> None:
     assert all(node.coordinator.eviction.evicted > 20 for node in made.nodes.values())
 
 
+@pytest.mark.thorough
 def test_only_keys_that_expire_are_evicted_by_the_volatile_policies() -> None:
     for policy in ("volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl"):
         made = cluster(policy)
@@ -161,6 +166,7 @@ def test_writes_that_need_memory_are_refused_if_no_key_can_be_evicted() -> None:
         assert made.ask("d1r1n1", QUORUM, b"SET", written[0], VALUE) == b"+OK\r\n"
 
 
+@pytest.mark.thorough
 def test_background_eviction_reaches_a_lowered_maxmemory_without_overshoot() -> None:
     made = cluster("allkeys-random")
     for node in made.nodes.values():

@@ -106,6 +106,7 @@ CONVERSATIONS = {
 }
 
 
+@pytest.mark.sampled
 @ENGINES
 @pytest.mark.parametrize("has_survivor", [False, True])
 def test_hash_commands_ignore_expired_fields_that_are_not_removed_yet(
@@ -126,6 +127,7 @@ def test_hash_commands_ignore_expired_fields_that_are_not_removed_yet(
     assert stored(lone, "reads") > 400 < stored(lone, "writes")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("read", ["HGETALL", "HKEYS", "DUMP"])
 @pytest.mark.parametrize("expired", [1, 4 * MANY])
 @pytest.mark.parametrize("others", [2, MANY])

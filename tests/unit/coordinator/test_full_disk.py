@@ -103,6 +103,7 @@ def test_a_full_replica_is_not_compared_while_another_can_take_a_repair(full: st
             assert full not in [peer.name for peer in replica_set.compared(Level.DC_QUORUM)]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("racks", [1, 2])
 @pytest.mark.parametrize("has_servers", [False, True])
 def test_no_part_of_a_transaction_is_sent_while_its_only_transaction_log_is_not_stored(

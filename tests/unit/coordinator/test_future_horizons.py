@@ -30,6 +30,7 @@ def test_clock_that_leaps_ahead_makes_no_gc_horizon_in_the_future() -> None:
     assert milliseconds(collection.round.horizon) < other.wall_ms()
 
 
+@pytest.mark.thorough
 @pytest.mark.slow
 def test_gc_horizon_in_the_future_deletes_no_later_write() -> None:
     simulation = Simulation(layout([1, 1, 1], [1, 1], drift_s=1.0), seed=5)

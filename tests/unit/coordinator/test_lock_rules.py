@@ -87,6 +87,7 @@ def test_key_stays_locked_until_a_majority_has_its_writes() -> None:
     assert replies == [b"1"]
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("cut_off", ["txn_coordinator", "participant"])
 def test_transaction_log_and_lock_stay_while_the_writes_have_no_majority(cut_off: str) -> None:

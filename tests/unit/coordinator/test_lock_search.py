@@ -12,6 +12,7 @@ def far_client(cluster: Cluster) -> Client:
     return cluster.client(next(name for name in cluster.names if name != cluster.txn_coordinator), QUORUM)
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("first", [1200, 2300, 3100])
 def test_script_that_searches_for_a_key_fails_only_beyond_the_limit_of_locked_keys(

@@ -23,6 +23,7 @@ def asked(simulation: Simulation, name: str, level: Level, *requests: list[bytes
     return replies
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("has_core", [True, False])
 @pytest.mark.parametrize("level", [Level.DC_ONE, Level.DC_QUORUM])
@@ -54,6 +55,7 @@ def test_a_long_lrange_is_sliced_on_every_node(
     assert [node.coordinator.load.in_flight for node in simulation.nodes.values()] == [0] * 4
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("level", [Level.DC_ONE, Level.DC_QUORUM])
 def test_long_xread_is_sliced_whether_or_not_it_may_block(

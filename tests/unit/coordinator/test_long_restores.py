@@ -107,6 +107,7 @@ def test_pending_entries_are_built_in_steps_on_every_node(monkeypatch: pytest.Mo
     assert {payload_of(node.coordinator.keyspace, b"k") for node in simulation.nodes.values()} == {payload}
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["d1r1n1", "d1r2n1", "d1r3n1"])
 def test_restore_keeps_its_place_and_outlasts_the_request_timeout(name: str, obstacle: list[bool]) -> None:

@@ -87,6 +87,7 @@ def forget_a_replica(cluster: Cluster) -> None:
 Change = Callable[[Cluster], None]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("change", [divide_the_successors_rack, forget_a_replica])
 def test_write_that_only_a_missing_replica_has_acknowledged_is_not_rolled_back(
     change: Change, monkeypatch: pytest.MonkeyPatch
@@ -114,6 +115,7 @@ def test_write_that_only_a_missing_replica_has_acknowledged_is_not_rolled_back(
     assert balances(cluster) in ([90, 60, 150], [100, 50, 150])
 
 
+@pytest.mark.thorough
 def test_a_transaction_is_not_kept_in_one_part_of_a_divided_replica_set() -> None:
     cluster = started()
     simulation, (first, second, third) = cluster.simulation, cluster.names

@@ -121,6 +121,7 @@ def test_deleted_keys_stay_deleted_if_a_node_is_added_again_during_its_handoff()
     assert [held(cluster, name) for name in cluster.nodes] == [0] * 4
 
 
+@pytest.mark.thorough
 def test_a_cancelled_replacement_begins_again_if_the_command_is_repeated():
     cluster = with_keys(settings={"repair.move_rate": 2000})
     node = join(cluster, "a2", replaces="a1")
@@ -201,6 +202,7 @@ def test_pipelines_keep_their_order_if_their_node_hears_of_new_primaries_only_wh
     assert [replies[-1] for replies in sent] == [2, 3] * 9
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("nodes", ["a1 a2 b1", "a1 a2 b1 c1"])
 def test_successor_of_a_forgotten_node_is_no_primary_while_it_copies(nodes, monkeypatch):
     cluster = with_keys(nodes)

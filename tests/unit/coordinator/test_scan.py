@@ -221,6 +221,7 @@ def test_invalid_scan_options_get_the_errors_of_redis(options: tuple[bytes, ...]
     assert str(lone_node().ask(b"SCAN", b"0", *options)) == mistake
 
 
+@pytest.mark.thorough
 @pytest.mark.slow
 @pytest.mark.parametrize("partitioner", PARTITIONERS)
 def test_a_scan_covers_all_nodes_and_may_continue_at_any_of_them(partitioner: str) -> None:

@@ -39,6 +39,7 @@ def apart(cluster: Simulation, count: int) -> list[bytes]:
     return list(keys.values())[:count]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("level", [ONE, QUORUM])
 def test_set_algebra_works_across_primaries(cluster: Simulation, level: Level) -> None:
     first, second = apart(cluster, 2)
@@ -64,6 +65,7 @@ def test_quorum_zunion_across_primaries_returns_the_latest_scores(cluster: Simul
         assert reply == b"*2\r\n$1\r\nm\r\n" + b"$%d\r\n%d\r\n" % (len(str(number)), number)
 
 
+@pytest.mark.sampled
 def test_client_reads_the_result_that_it_has_stored(cluster: Simulation) -> None:
     """A forwarded write is answered once this node's own copy has it, also when it was gathered first."""
     first, second = apart(cluster, 2)
@@ -90,6 +92,7 @@ def test_client_reads_the_result_that_it_has_stored(cluster: Simulation) -> None
     assert [pair for pair in found if pair[0] != pair[1]] == []
 
 
+@pytest.mark.sampled
 def test_stored_result_includes_earlier_writes(cluster: Simulation) -> None:
     """At DC_ONE, too: the copy where it is stored may be behind the one of the client's node."""
     first, second = apart(cluster, 2)
@@ -101,6 +104,7 @@ def test_stored_result_includes_earlier_writes(cluster: Simulation) -> None:
         assert cluster.ask(name, ONE, b"SUNIONSTORE", target, first, second) == b":%d\r\n" % (number + 1)
 
 
+@pytest.mark.sampled
 def test_sort_finds_weights_of_other_primaries(cluster: Simulation) -> None:
     names = sorted(cluster.nodes)
     weights = {b"%d" % number: b"%d" % (number * 7 % 10) for number in range(10)}
@@ -189,6 +193,7 @@ def in_turn(cluster: Simulation, name: str, act: Callable[[SimNode, Client], byt
     return answers[0]
 
 
+@pytest.mark.sampled
 def test_transaction_runs_only_while_its_watched_key_is_unchanged(cluster: Simulation) -> None:
     first = apart(cluster, 1)[0]
     for name in sorted(cluster.nodes):
@@ -217,6 +222,7 @@ def version_of(cluster: Simulation, name: str, key: bytes) -> int:
     return int(reply.removeprefix(b"*1\r\n:")) % (1 << 32)
 
 
+@pytest.mark.sampled
 def test_watched_key_has_a_new_version_after_it_was_created_and_deleted(cluster: Simulation) -> None:
     """A record without a value, one without elements, and one that was never there."""
     key, other = apart(cluster, 1)[0], sorted(cluster.nodes)[0]
@@ -232,6 +238,7 @@ def test_watched_key_has_a_new_version_after_it_was_created_and_deleted(cluster:
             before = after
 
 
+@pytest.mark.thorough
 def test_misrouted_request_of_a_peer_is_returned_without_running() -> None:
     """It is asked for keys of two primaries, and leads neither."""
     simulation = Simulation(layout([3, 3, 3]), 1)

@@ -108,6 +108,7 @@ def test_unknown_write_is_still_rolled_back_after_a_crash_during_its_rollback(
     assert cluster.held() == ROLLED_BACK
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(("overruling", "full"), [(3, 0), (2, 2)])
 def test_unknown_write_is_rolled_back_if_too_few_replicas_can_store_it(overruling: int, full: int) -> None:
     cluster = started([1] * 5)
@@ -140,6 +141,7 @@ def test_unknown_write_is_rolled_back_if_too_few_replicas_can_store_it(overrulin
     assert cluster.held() == ROLLED_BACK
 
 
+@pytest.mark.thorough
 def test_unknown_writes_of_two_primaries_are_resolved_although_two_replicas_are_full() -> None:
     cluster = started([1] * 5)
     simulation, with_tails = cluster.simulation, cluster.names[:2]
@@ -169,6 +171,7 @@ def test_unknown_writes_of_two_primaries_are_resolved_although_two_replicas_are_
     assert cluster.held() == [b"100", b"100", b"105"]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("racks", [3, 5])
 def test_a_dropped_write_does_not_wait_for_full_replicas(racks: int) -> None:
     cluster = started([1] * racks, prepare=Simulation.give_servers)
@@ -254,6 +257,7 @@ def test_the_first_write_of_a_run_is_not_taken_for_one_of_an_earlier_run() -> No
     assert author.uncommitted.tails.terms.has_own_writes(tail.since)
 
 
+@pytest.mark.thorough
 def test_write_that_only_a_minority_has_accepted_late_is_rolled_back(monkeypatch: pytest.MonkeyPatch) -> None:
     cluster = started([1] * 5)
     simulation, (first, second, third, *_) = cluster.simulation, cluster.names

@@ -49,6 +49,7 @@ def with_jobs(*racks: list[int]) -> tuple[Cluster, Client]:
     return cluster, client
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("racks", [[2, 2, 2], [1] * 5])
 def test_script_locks_keys_for_longer_than_any_timeout_while_others_are_served(
     racks: list[int], monkeypatch: pytest.MonkeyPatch
@@ -83,6 +84,7 @@ def test_script_locks_keys_for_longer_than_any_timeout_while_others_are_served(
     assert [note for note in simulation.notes if "peer.down" in note] == []
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("level", ["DC_ONE", "DC_QUORUM"])
 def test_script_ends_with_the_connection_once_its_first_deadline_has_passed(level: str) -> None:
     """At a quorum level, its client's node sends it again."""

@@ -14,6 +14,7 @@ pytestmark = pytest.mark.slow
 FIVE = ["d1r1n1", "d1r1n2", "d1r2n1", "d1r3n1", "d1r3n2"]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("partitioner", ["slots", "murmur"])
 @pytest.mark.parametrize("start", [0, 1, 5000])
 @pytest.mark.parametrize("slots_max", [1000, 16384])
@@ -42,6 +43,7 @@ def test_keys_command_is_spread_over_many_loop_iterations() -> None:
     assert lone.turns - before >= 64
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("partitioner", ["slots", "murmur"])
 def test_commands_on_all_keys_cover_the_whole_cluster_through_any_node(partitioner: str) -> None:
     simulation = Simulation(layout([2, 1, 2], partitioner=partitioner), 3)

@@ -14,7 +14,7 @@ from tests.needs import need
 from trio_dynomite.config import Settings, load
 from trio_dynomite.membership.seeds import DnsSeeds
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.thorough]
 
 CHART = Path(__file__).parents[3] / "deploy" / "helm" / "trio-dynomite"
 

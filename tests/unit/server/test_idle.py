@@ -20,6 +20,7 @@ def is_open(client: ClusterClient) -> bool:
     return client.wire.closed_for is None
 
 
+@pytest.mark.thorough
 @pytest.mark.slow
 def test_an_idle_client_is_disconnected_and_one_that_waits_is_not(cluster: Cluster) -> None:
     busy, idle, listening, blocked, watching = [cluster.client("d1r1n1") for _ in range(5)]

@@ -188,6 +188,7 @@ class TestTheEnd:
 
 
 class TestTooMuch:
+    @pytest.mark.thorough
     def test_reading_stops_when_too_many_replies_are_pending(self, stage: Stage) -> None:
         theirs = stage.key_led_by("n2")
         for _ in range(QUEUE_MAX + 1):  # the requests of one read would be one group, with one place

@@ -165,6 +165,7 @@ def test_a_node_is_a_replica_of_one_shard(cluster: Cluster) -> None:
     assert len(ids) == len(set(ids)) == 2 * len(cluster.names)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("without", range(3))
 def test_a_primary_without_a_shard_port_is_not_listed_as_a_replica(without: int) -> None:
     cluster = Cluster()

@@ -142,6 +142,7 @@ def test_collections_with_few_long_elements_are_read_in_small_steps(monkeypatch:
     assert max(steps) < 100_000
 
 
+@pytest.mark.sampled
 @pytest.mark.usefixtures("few_slots")
 @pytest.mark.parametrize("command", ["RPUSH", "SADD", "HSET", "ZADD", "XADD"])
 def test_long_elements_are_read_and_written_in_short_steps(command: str, monkeypatch: Any) -> None:

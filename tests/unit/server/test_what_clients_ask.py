@@ -42,6 +42,7 @@ def info(client: ClusterClient, section: str) -> dict[str, str]:
     return facts(ask(client, "INFO", section).decode())
 
 
+@pytest.mark.thorough
 def test_only_a_shard_port_says_that_it_is_a_cluster(cluster: Cluster) -> None:
     for client, mode in (
         (cluster.client(cluster.names[0]), "standalone"),
@@ -152,6 +153,7 @@ def events(writer: ClusterClient, subscribers: list[ClusterClient]) -> list[byte
     return sorted(heard)
 
 
+@pytest.mark.thorough
 @pytest.mark.usefixtures("few_slots")
 def test_subscriber_of_every_primary_gets_each_event_once_also_around_a_restart() -> None:
     cluster = make_cluster()

@@ -11,6 +11,7 @@ from trio_dynomite.testing.sim_cluster import SimCluster
 pytestmark = pytest.mark.usefixtures("few_slots")
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("nodes", ["a1", "a1 b1 c1"])
 @pytest.mark.parametrize("write", ["SET {} v", "INCR {}", "SADD {} m", "HINCRBY {} f 1", "ZINCRBY {} 1 m"])

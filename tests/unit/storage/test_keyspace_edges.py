@@ -25,6 +25,7 @@ def test_increment_of_an_empty_string_is_refused(ks: StoreKeyspace) -> None:
     assert ks.get(b"k") == b""
 
 
+@pytest.mark.sampled("rocksdb")
 @pytest.mark.parametrize("sign", [1, -1])
 def test_replicated_counter_total_stays_within_64_bits(
     make_store: MakeStore, ks: StoreKeyspace, sign: int

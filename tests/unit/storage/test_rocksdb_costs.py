@@ -136,6 +136,7 @@ def subject(filled: Callable[[str], str], kind: str) -> Iterator[Subject]:
         subject.store.close()
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("name", "kind"), [(name, one[0]) for name, one in OPERATIONS.items()])
 def test_write_to_a_large_collection_needs_bounded_rocksdb_io(subject: Subject, name: str, kind: str) -> None:
     _, words = OPERATIONS[name]

@@ -104,6 +104,7 @@ class Subject:
         self.disk.close()
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("seed", range(20))
 def test_a_disk_with_pages_and_kept_ranges_equals_a_dictionary(seed):
     rng = Random(seed)

@@ -55,6 +55,7 @@ def taken(ks, read):
     return reply.value.take()[1]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("kind", "read"), READS)
 def test_a_long_reply_shows_the_moment_of_its_command(kind, read):
     replies = []
@@ -94,6 +95,7 @@ def test_a_long_reply_fails_if_its_elements_end_early():
         b"".join(pieces)
 
 
+@pytest.mark.thorough
 def test_ranks_that_are_counted_between_writes_are_exact():
     disk, memory, rng = keyspace(rocks_store(redis_slot)), keyspace(MemoryStore(redis_slot)), Random(1)
     for ks in (disk, memory):

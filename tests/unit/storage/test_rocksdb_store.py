@@ -147,6 +147,7 @@ def test_cache_counts_the_size_of_each_record_once(path: str, has_core: bool) ->
     store.close()
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("has_core", [False, True])
 def test_memory_does_not_grow_with_the_keys(path: str, has_core: bool) -> None:

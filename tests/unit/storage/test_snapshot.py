@@ -36,6 +36,7 @@ def loaded(data: bytes) -> tuple[Store, dict[str, Any]]:
     return store, load(io.BytesIO(data).read, store, PARTITIONER.fingerprint)
 
 
+@pytest.mark.thorough
 def test_snapshot_restores_every_type_after_random_writes() -> None:
     storm = FlushedStorm(3)
     storm.simulation.start()
@@ -94,6 +95,7 @@ def test_a_truncated_snapshot_is_refused() -> None:
             loaded(data[:length])
 
 
+@pytest.mark.thorough
 def test_a_snapshot_with_a_changed_byte_is_refused() -> None:
     data = saved(small())
     for at in range(0, len(data), 61):
@@ -181,6 +183,7 @@ def test_snapshot_ends_although_writes_are_faster(make: Any) -> None:
     assert known(saved_while(store, change)[1]) == known(store)
 
 
+@pytest.mark.thorough
 def test_the_empty_key_survives_freezing_the_store() -> None:
     store, _ = loaded(saved(small()))
     slot = PARTITIONER.slot(b"")
@@ -212,6 +215,7 @@ LARGE = {
 }
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("make", [MemoryStore, memory_store])
 @pytest.mark.parametrize("case", LARGE)
 def test_a_large_collection_is_written_in_steps_while_it_changes(case: str, make: Any) -> None:

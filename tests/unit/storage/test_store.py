@@ -107,6 +107,7 @@ def test_replicas_agree_on_a_slot_in_whatever_order_a_flush_comes(make_store: Ma
     assert here.slot_digests([3])[0] == there.slot_digests([3])[0] != empty.slot_digests([3])[0]
 
 
+@pytest.mark.thorough
 @pytest.mark.slow
 def test_frozen_records_stay_readable() -> None:
     store = MemoryStore(lambda key: 3)

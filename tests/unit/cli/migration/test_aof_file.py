@@ -48,6 +48,7 @@ def change(db: Any, rng: random.Random) -> None:
     )()
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("preamble", ["yes", "no"])
 @pytest.mark.parametrize("kind", KINDS)
 def test_a_file_comes_to_what_its_server_has(kind: str, preamble: str, tmp_path: Path) -> None:

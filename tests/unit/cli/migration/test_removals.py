@@ -48,6 +48,7 @@ def rewritten(line: str, into: Replay) -> Replay:
     return into
 
 
+@pytest.mark.thorough
 def test_the_effect_is_that_of_the_command() -> None:
     for line in LINES:
         assert values(rewritten(line, after(DATA))) == values(after(f"{DATA}; {line}")), line

@@ -75,6 +75,7 @@ def roles(simulation: Simulation) -> list[str]:
     return sorted(nodes, key=lambda name: not nodes[name].coordinator.table.of_key(b"k").is_primary)
 
 
+@pytest.mark.thorough
 def test_restored_and_copied_values_reach_all_datacenters_in_steps(
     taken: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -91,6 +92,7 @@ def test_restored_and_copied_values_reach_all_datacenters_in_steps(
         assert_equal(simulation, b"{k}2", kind)
 
 
+@pytest.mark.sampled
 @pytest.mark.usefixtures("closed_slow_disks")
 @pytest.mark.parametrize("kind", KINDS)
 def test_replicas_on_disk_build_them_in_steps_too(taken: list[str], kind: str) -> None:
@@ -137,6 +139,7 @@ def slow_building(monkeypatch: pytest.MonkeyPatch) -> list[bool]:
     return blocks
 
 
+@pytest.mark.thorough
 def test_writes_wait_while_a_replica_builds_a_large_value_but_heartbeats_do_not(
     taken: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -174,6 +177,7 @@ def test_a_replica_that_builds_a_new_value_passes_quorum_reads_to_the_primary(
     assert (replies, simulation.nodes[replica].coordinator.counters.read_repairs) == ([1], 0)
 
 
+@pytest.mark.thorough
 def test_acknowledged_writes_that_have_arrived_outlast_their_connection(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

@@ -79,6 +79,7 @@ def test_a_message_arrives_although_the_subscription_was_not_announced():
     cluster.wait_until(lambda: ["message", "news", "text"] in subscriber.pushed, 5)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("nodes", "lag_ms"), [("a1 a2 b1 b2 c1 c2", 0), ("a1 a2 b1 c1 c2", 20)], ids=["stranger", "neighbour"]
 )
@@ -109,6 +110,7 @@ def test_the_clocks_of_removed_nodes_do_not_vote():
     assert not any([node.coordinator.cluster.clocks.is_off for node in staying])
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("kind", ["flushed", "spanning"])
 def test_random_faults_cause_no_anomaly_while_links_open_on_demand(kind, monkeypatch):
     were_asleep, use = [], Peer.use

@@ -62,6 +62,7 @@ def two_in_a_map():
 # Data of older versions
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("seeds", ["a1 b1 c1", "a1"])
 def test_a_node_with_old_data_that_runs_alone_deletes_no_keys_of_others(seeds):
     cluster = on_disks(seeds=seeds)
@@ -177,6 +178,7 @@ def test_a_renamed_node_replaces_its_former_name():
     assert cluster.ask("a2", "GET key") == "paid"
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("was_restored", [False, True])
 def test_a_snapshot_from_before_a_removal_waits_for_the_removed_node(was_restored):
     cluster = two_in_a_map()
@@ -263,6 +265,7 @@ def test_a_node_that_has_not_asked_its_seeds_yet_begins_no_cluster(monkeypatch):
     assert cluster.why_not_ready("a1").startswith("joining")
 
 
+@pytest.mark.thorough
 def test_stored_members_that_meet_before_a_foreign_seed_refuses_them_serve(monkeypatch):
     cluster = on_disks()
     cluster.wait(5)

@@ -41,6 +41,7 @@ def test_data_of_an_older_version_that_have_moved_in_part_wait_for_their_rack() 
     story.then("edit a1 a2 a3; start a2 a3; wait 5; expect-waiting a2 (a1); start a1; expect-ready a2")
 
 
+@pytest.mark.thorough
 def test_nodes_that_have_served_different_rings_vote_on_one() -> None:
     """So 0.3.0 leaves an edit for which only one node has restarted."""
     story = check("wait 2; edit a1 a2 b1 b2 c1 c2; kill a1; end")
@@ -64,6 +65,7 @@ def test_a_member_that_last_ran_an_old_release_counts_as_durable_until_it_says_o
     assert members.table.known["c1"].shard_port == 9
 
 
+@pytest.mark.thorough
 def test_another_port_of_a_stopped_member_is_no_change_of_the_ring() -> None:
     story = check("kill b1 c1; end", seeds="a1 b1 c1")
     members = node(story, "a1").coordinator.cluster.members
@@ -137,6 +139,7 @@ def test_keys_are_listed_without_a_replica_that_is_catching_up(monkeypatch: pyte
     assert len(cluster.ask("c1", "KEYS *")) == 16
 
 
+@pytest.mark.thorough
 def test_a_joining_node_names_the_replicas_that_wait_for_seeds() -> None:
     """The owners wait for the seeds b0 and c0, and a0 for the owners. Its client port is still closed."""
     tokens = {f"nodes.{rack}{at}.tokens": (token,) for rack in "abc" for at, token in enumerate((63, 31))}

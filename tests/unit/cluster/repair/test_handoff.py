@@ -61,6 +61,7 @@ def after_a_handoff() -> Outcome:
     )
 
 
+@pytest.mark.thorough
 def test_old_hints_of_a_previous_owner_delete_no_key() -> None:
     story = after_a_handoff()
     former, keys = node(story, "a1"), sorted(story.stage.cluster.stored_keys("b1"))
@@ -72,6 +73,7 @@ def test_old_hints_of_a_previous_owner_delete_no_key() -> None:
     assert not hints
 
 
+@pytest.mark.thorough
 def test_gc_horizons_left_on_a_previous_owner_by_an_older_version_drop_no_restored_key() -> None:
     story = after_a_handoff()
     former, new = node(story, "a1"), node(story, "a2").coordinator

@@ -79,6 +79,7 @@ def test_replica_that_missed_the_gc_horizon_adopts_it_in_anti_entropy() -> None:
     assert all_dead(simulation) == [0, 0, 0]
 
 
+@pytest.mark.thorough
 @pytest.mark.slow
 def test_increments_add_up_whether_or_not_a_replica_has_collected_the_tombstone(
     monkeypatch: pytest.MonkeyPatch,
@@ -106,6 +107,7 @@ def test_increments_add_up_whether_or_not_a_replica_has_collected_the_tombstone(
     assert do(simulation, [b"GET", b"n"], [b"HGET", b"h", b"f"]) == [b"$1\r\n6\r\n"] * 2
 
 
+@pytest.mark.thorough
 @pytest.mark.slow
 def test_higher_gc_horizon_of_a_returning_replica_drops_no_earlier_increments() -> None:
     simulation = Simulation(layout([1, 1, 1], repair=Repair(interval=0.2, tombstone_grace=1.0)), seed=1)

@@ -61,6 +61,7 @@ def sizes(monkeypatch: pytest.MonkeyPatch) -> Iterator[list[int]]:
     assert found
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("lost_here", "lost_there", "has_parts"),
     [(KEYS[5:], KEYS[:5], True), (KEYS[:30], KEYS[30:], True), (KEYS[:30], KEYS[30:60], False)],
@@ -172,6 +173,7 @@ def test_outdated_copy_keeps_live_keys_if_the_gc_horizons_of_peers_differ(has_pa
     assert set(here.store.records[slot]) == set(KEYS[1::2])
 
 
+@pytest.mark.sampled
 @pytest.mark.usefixtures("simulation")
 @pytest.mark.parametrize("is_collected", [False, True])
 def test_previous_owner_deletes_a_large_slot_in_steps(
@@ -223,6 +225,7 @@ def test_previous_owner_deletes_many_small_slots_in_several_turns(monkeypatch: p
     assert max(map(len, slots_at.values())) < len(moved) / 2
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("is_budget_spent", [False, True])
 def test_a_previous_owner_keeps_the_keys_whose_hints_were_dropped(is_budget_spent: bool) -> None:
     simulation, keys = Simulation(layout([2]), seed=1), KEYS[:STEP]

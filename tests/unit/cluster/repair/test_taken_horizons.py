@@ -28,6 +28,7 @@ def horizons(cluster: SimCluster, key: str) -> dict[str, int]:
     return {name: store.horizons[store.slot_of(key.encode())] for name, store in stores.items()}
 
 
+@pytest.mark.thorough
 def test_new_replica_takes_no_gc_horizon_while_keys_have_unknown_writes() -> None:
     cluster = SimCluster.started("a1 b1 c1 x1", storage="disk", settings=COLLECTING)
     assert cluster.ask("a1", "HSET {t}hash old v", "SET {t}brief v PX 1") == "OK"
@@ -57,6 +58,7 @@ def with_an_old_server() -> SimCluster:
     return cluster
 
 
+@pytest.mark.thorough
 def test_storage_server_never_has_a_gc_horizon_without_its_deletions(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
@@ -128,6 +130,7 @@ def assert_only_deleted(cluster: SimCluster, *deleted: str, levels: str = "DC_ON
             assert cluster.ask_each(name, [f"GET {key}" for key in LOW + HIGH], level) == expected, name
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("nodes", ["a1 a2", SIX])
 def test_parts_of_a_slot_that_an_older_version_has_collected_separately_lose_no_key(nodes: str) -> None:
     cluster = collected_by_an_older_version(nodes, LOW[0], HIGH[0])
@@ -139,6 +142,7 @@ def test_parts_of_a_slot_that_an_older_version_has_collected_separately_lose_no_
     cluster.wait_until(lambda: len(set(horizons(cluster, LOW[0]).values())) == 1, within_s=2)
 
 
+@pytest.mark.thorough
 def test_empty_node_takes_no_gc_horizon_of_a_divided_slot_from_an_older_version() -> None:
     cluster = collected_by_an_older_version(SIX, LOW[0])
     cluster.kill("a2")
@@ -153,6 +157,7 @@ def test_empty_node_takes_no_gc_horizon_of_a_divided_slot_from_an_older_version(
     assert_only_deleted(cluster, LOW[0])
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("nodes", "is_wiped"), [("a1 a2", False), ("a1 a2 b1 b2", False), ("a1 a2 b1 b2", True)]
 )
@@ -174,6 +179,7 @@ def test_copies_of_the_other_part_that_an_older_version_has_left_bring_no_key_ba
     assert {len(cluster.stored_keys(name)) for name in cluster.nodes} == {4}
 
 
+@pytest.mark.thorough
 def test_node_takes_over_part_of_a_slot_with_keys_older_than_its_legacy_gc_horizon() -> None:
     cluster = collected_by_an_older_version(SIX, LOW[0])
     cluster.kill("a2")

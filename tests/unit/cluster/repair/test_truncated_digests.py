@@ -84,6 +84,7 @@ def read(simulation: Simulation, type_: str) -> None:
 Way = Callable[[Simulation, str], None]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("way", [sync, compare, read])
 @pytest.mark.parametrize(("engine", "type_"), [("core", "string"), ("python", "list"), ("server", "hash")])
 def test_a_missed_write_with_an_equal_truncated_digest_is_found(way: Way, engine: str, type_: str) -> None:

@@ -77,6 +77,7 @@ def fill(here: StoreKeyspace, there: StoreKeyspace) -> None:
     share(here, there)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("is_urgent", [False, True])
 def test_a_catch_up_merges_writes_of_both_sides(pair: Pair, is_urgent: bool) -> None:
     here, there = pair
@@ -100,6 +101,7 @@ def test_a_catch_up_merges_writes_of_both_sides(pair: Pair, is_urgent: bool) -> 
         assert body.parts is None or sum(body.parts) == body.sum
 
 
+@pytest.mark.thorough
 def test_a_collection_that_expires_here_meanwhile_is_fetched_whole(pair: Pair) -> None:
     here, there = pair
     fill(here, there)

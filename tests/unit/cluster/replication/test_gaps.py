@@ -9,6 +9,7 @@ from trio_dynomite.testing.contents import contents, record_on
 pytestmark = pytest.mark.usefixtures("few_slots")
 
 
+@pytest.mark.thorough
 def test_a_replica_that_fetches_elements_in_steps_merges_whole_transactions(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

@@ -45,6 +45,7 @@ ENDLESS = [
 ]
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("script", ENDLESS)
 def test_an_endless_script_is_stopped(make_node: Callable[..., Node], clock: Clock, script: str) -> None:
@@ -151,6 +152,7 @@ def test_collectgarbage_step_in_a_script_collects_in_small_steps(node: Node) -> 
     assert node.eval("collectgarbage('setpause', 100) return collectgarbage('setstepmul', 1)") == b":200\r\n"
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("script", GREEDY)
 def test_script_over_the_memory_limit_fails_and_is_rolled_back(
@@ -177,6 +179,7 @@ CATCHERS = [
 ]
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("catcher", CATCHERS)
 @pytest.mark.parametrize("growth", ["t = {t}", "t = t .. t"])
@@ -226,6 +229,7 @@ CROSSINGS = [
 ]
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(40))
 def test_calls_to_python_survive_a_full_lua_memory(make_node: Callable[..., Node], seed: int) -> None:

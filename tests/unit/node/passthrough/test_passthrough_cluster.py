@@ -63,6 +63,7 @@ def write_some(simulation: Simulation, rng: random.Random, count: int) -> None:
         simulation.run_for(rng.uniform(0, 0.002))
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("level", [Level.DC_ONE, Level.DC_QUORUM])
 def test_writes_are_answered_and_arrive_everywhere(level: Level) -> None:
     simulation = cluster(1)
@@ -122,6 +123,7 @@ def test_servers_that_are_all_full_refuse_writes_but_take_deletes() -> None:
     assert simulation.ask(NAMES[0], Level.DC_QUORUM, b"DEL", b"k") == b":1\r\n"
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("seed", range(2))
 def test_takeovers_from_a_full_server_leave_no_old_values(seed: int) -> None:
     simulation, rng = cluster(seed), random.Random(seed)
@@ -151,6 +153,7 @@ def test_an_acknowledgement_waits_for_the_server() -> None:
     assert replies[0].startswith(b"-UNKNOWN")
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("seed", range(4))
 def test_cache_node_that_was_cut_off_has_no_stale_value_afterwards(seed: int) -> None:
     simulation, rng = cluster(seed), random.Random(seed)
@@ -183,6 +186,7 @@ def test_a_node_that_is_cut_off_deletes_every_key_of_a_missed_write() -> None:
     assert held(simulation, away) == {}
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(("racks", "seed"), [(2, 2), (3, 5)])
 @pytest.mark.parametrize("tag", [b"{t}", b"{b}"])
 def test_a_returning_primary_serves_no_old_value_while_its_hints_arrive(
@@ -211,6 +215,7 @@ def test_a_returning_primary_serves_no_old_value_while_its_hints_arrive(
     assert b":6\r\n" not in replies[: replies.index(b":1\r\n")]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("racks", "away"), [([[1, 1, 1]], "d1r2n1"), ([[1], [1, 1]], "d2r2n1")], ids=["primary", "gateway"]
 )
@@ -239,6 +244,7 @@ def test_an_old_value_does_not_move_before_its_hint_arrives(racks: list[list[int
     assert b"old" not in set(held(simulation, away).values())
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("late", ["to it", "from it", "both", "never"])
 def test_a_returning_primary_waits_a_moment_for_the_link_that_brings_its_hints(late: str) -> None:
     simulation, key = cluster(1), b"{t}n"
@@ -272,6 +278,7 @@ def test_a_returning_primary_waits_a_moment_for_the_link_that_brings_its_hints(l
     assert late == "never" or b":6\r\n" not in replies[: replies.index(b":1\r\n")]
 
 
+@pytest.mark.thorough
 def test_a_returning_primary_waits_for_the_hints_of_a_drained_peer() -> None:
     simulation, keys = cluster(1), [b"{t}%d" % number for number in range(20 * HINTS_A_FRAME)]
 

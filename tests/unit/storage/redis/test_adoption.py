@@ -26,6 +26,7 @@ CHANGES = [
 ]
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("before", BEFORE, ids=lambda words: words[0].decode())
 @pytest.mark.parametrize("change", [*CHANGES, None], ids=lambda words: words[0].decode() if words else "own")

@@ -52,6 +52,7 @@ class BlindNode(RemoteNode):
         return replies
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("then", THEN.values(), ids=THEN)
 @pytest.mark.parametrize("made", MADE.values(), ids=MADE)

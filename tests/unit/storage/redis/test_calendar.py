@@ -99,6 +99,7 @@ def memory(used: int, freeing: int = 0) -> bytes:
     return (facts % (used, freeing)).replace(b" ", b"\r\n")
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize(("used", "room_for"), [(0, len(KEYS)), (13_700, 2), (14_500, 0)])
 def test_expiry_index_is_rebuilt_from_key_metadata_after_a_reconnect(

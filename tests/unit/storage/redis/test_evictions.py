@@ -92,6 +92,7 @@ def test_managed_redis_with_eviction_gets_an_unreachable_maxmemory(tmp_path: Pat
     assert int(arguments[arguments.index("--maxmemory") + 1]) > 1 << 50
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("size", [1, 10_000])
 def test_cache_take_use_reports_an_access_to_a_key_only_once(wire: SyncConnection, size: int) -> None:
     node = RemoteNode(wire)

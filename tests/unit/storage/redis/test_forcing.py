@@ -82,6 +82,7 @@ def test_del_of_many_keys_on_a_full_redis_is_one_eval(wire: SyncConnection) -> N
     assert (node.store.health.has_unstored, wire.ask("KEYS", "{t}*")) == (False, [])
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("command", [b"DEL", b"MSET"])
 def test_command_on_many_keys_is_stored_although_it_fills_redis(wire: SyncConnection, command: bytes) -> None:
     node, keys = begun(wire), [b"{t}%d" % at for at in range(9000)]

@@ -49,6 +49,7 @@ def read_again(node: RemoteNode) -> float:
     return work_s
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", FILLS)
 def test_a_large_collection_has_more_time_to_be_written_and_read(wire: SyncConnection, kind: str) -> None:

@@ -78,6 +78,7 @@ def fill(node: RemoteNode, kind: str) -> None:
         filled(node, command, b"k", pair=kind == "hash", score=kind == "zset")
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", CHANGES)
 def test_one_change_of_a_large_collection_sends_few_bytes_to_redis(wire: SyncConnection, kind: str) -> None:

@@ -44,6 +44,7 @@ def test_flush_timestamp_is_stored_before_the_keys_of_a_slot_are_deleted() -> No
     assert any(name.startswith(b"F") for name in server.held.notes)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("has_core", [False, True])
 @pytest.mark.parametrize("count", [1, 3, 7])
 def test_gc_horizon_is_stored_with_the_last_writes_of_its_commit(count: int, has_core: bool) -> None:

@@ -132,6 +132,7 @@ def test_refused_write_is_retried_with_pauses_and_one_request() -> None:
     assert at_server(server) == at_server(server, b"other") == packed((STAMP + TICK, b"2", 0, 0, None))
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("has_late_change", [False, True])
 @pytest.mark.parametrize("writes_left", range(4))
@@ -194,6 +195,7 @@ def test_refused_overwrite_of_an_unfetched_key_is_counted_once() -> None:
     assert at_server(server) == packed(new)
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("is_older", [True, False])
 def test_flush_that_a_full_server_refuses_still_hides_older_keys(is_older: bool) -> None:

@@ -232,6 +232,7 @@ def test_overwrite_that_writes_nothing_leaves_the_key_unfetched() -> None:
     assert store.missing([KEY]) == [KEY]
 
 
+@pytest.mark.thorough
 def test_flush_empties_the_server_and_survives_a_restart() -> None:
     store, server = connected()
     fetch(store, server, KEY)

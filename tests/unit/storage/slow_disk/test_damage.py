@@ -59,6 +59,7 @@ def test_an_unreadable_record_fails_only_its_requests(
     assert troubles(simulation) == {"disk_damaged"}
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("level", [Level.DC_QUORUM, Level.DC_SAFE_QUORUM])
 @pytest.mark.parametrize("words", ["GET {}", "SET {} 1", "DEL {}", "EXPIRE {} 9", "EVAL return(1) 1 {}"])
 def test_a_primary_survives_the_comparison_of_its_unreadable_record(
@@ -75,6 +76,7 @@ def test_a_primary_survives_the_comparison_of_its_unreadable_record(
     assert "disk_damaged" in troubles(simulation)
 
 
+@pytest.mark.sampled
 def test_quorum_read_succeeds_although_one_replica_cannot_read_the_record(
     has_core: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -137,6 +139,7 @@ def test_disk_damage_while_merging_synced_records_stops_the_node() -> None:
     assert "commit" in [entry.name for entry in raised.traceback]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     "words", ["LPOP {0}list 15", "SMOVE {0}small {0}set new", "MSETNX {0}ok 1 {0}list 2"]
 )
@@ -217,6 +220,7 @@ def test_a_node_whose_compaction_meets_damage_stops_writing() -> None:
     assert troubles(simulation) >= {"disk_damaged", "storage_fails"}
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("damaged", [0, 1], ids=["asking", "answering"])
 @pytest.mark.parametrize("work", ["repair", "sync"])
 def test_replica_comparison_is_aborted_when_it_hits_disk_damage_after_a_fetch(

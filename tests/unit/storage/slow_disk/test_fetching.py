@@ -94,6 +94,7 @@ ON_ELEMENTS: dict[str, Any] = {
 }
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("racks", [[1], [1, 1, 1]], ids=["alone", "replicated"])
 @pytest.mark.parametrize("form", ["singly", "pipeline", "transaction", "numbered"])
@@ -246,6 +247,7 @@ FINDING = {
 }
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("words", FINDING, ids=["keys", "elements", "inner", "sort"])
 @pytest.mark.parametrize("is_primary", [True, False], ids=["here", "forwarded"])

@@ -66,6 +66,7 @@ def read_in_turns(monkeypatch, has_core):
     return counts
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("kind", "words", "reply"), COMMANDS, ids=[words[:20] for _, words, _ in COMMANDS])
 def test_no_turn_reads_much_of_a_large_body(has_core, read_in_turns, kind, words, reply):
     simulation = a_cluster([1], has_core)
@@ -81,6 +82,7 @@ def test_no_turn_reads_much_of_a_large_body(has_core, read_in_turns, kind, words
     assert (disk.kept, disk.deferred.used, faults(store_of(simulation))) == ([], 0, [])
 
 
+@pytest.mark.sampled
 @pytest.mark.usefixtures("read_in_turns")
 def test_a_copy_has_what_others_wrote_while_its_source_was_read(has_core):
     simulation = a_cluster([1, 1], has_core)

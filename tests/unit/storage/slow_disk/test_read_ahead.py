@@ -72,6 +72,7 @@ ON_RANGES: dict[str, Any] = {
 """With the lengths of their replies."""
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("racks", [[1], [1, 1, 1]], ids=["alone", "replicated"])
 @pytest.mark.parametrize("form", ["singly", "pipeline", "transaction"])
 def test_ranges_of_elements_are_read_ahead(
@@ -170,6 +171,7 @@ def test_range_of_a_large_sorted_set_reads_ahead_only_part_of_it(
     assert counted(store_of(simulation)) - before < 1100
 
 
+@pytest.mark.sampled
 def test_random_picks_and_list_searches_are_read_ahead(
     has_core: bool, unread: list[bytes], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -212,6 +214,7 @@ def test_smembers_is_read_ahead_only_after_a_read_has_waited_for_the_disk(
     assert (passes(), passes()) == (1, 2)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("work", ["repair", "sync"])
 def test_replicas_read_ahead_what_they_compare_and_copy(
     has_core: bool, unread: list[bytes], work: str
@@ -235,6 +238,7 @@ def test_replicas_read_ahead_what_they_compare_and_copy(
     assert (here.store.slot_digests(slots), unread) == (there.store.slot_digests(slots), [])
 
 
+@pytest.mark.thorough
 def test_tombstones_are_found_by_reading_ahead(has_core: bool, unread: list[bytes]) -> None:
     simulation = Simulation(layout([1, 1], repair=Repair(interval=1, tombstone_grace=1)), seed=1)
     for node in simulation.nodes.values():
@@ -252,6 +256,7 @@ def test_tombstones_are_found_by_reading_ahead(has_core: bool, unread: list[byte
     assert ([sum(store.dead) for store in stores], unread) == ([0, 0], [])
 
 
+@pytest.mark.thorough
 def test_idle_nodes_read_nothing_once_a_wrong_slot_digest_is_corrected(has_core: bool) -> None:
     simulation = Simulation(layout([1, 1], repair=Repair(interval=1)), seed=1)
     for node in simulation.nodes.values():
@@ -272,6 +277,7 @@ def test_idle_nodes_read_nothing_once_a_wrong_slot_digest_is_corrected(has_core:
     assert [*map(counted, stores)] == before
 
 
+@pytest.mark.sampled
 def test_a_huge_slot_is_repaired_and_copied_with_its_names_in_a_file(
     has_core: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
