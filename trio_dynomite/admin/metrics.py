@@ -117,7 +117,7 @@ class NodeCollector(Collector):
         server = self.server
         yield _counter("requests", "Commands of clients", [({}, server.statistics.commands)])
         words = [*[failure[1:].decode() for failure in FAILURES], "OOM"]
-        failures = [({"error": word}, server.statistics.tallies.errors.get(word, 0)) for word in words]
+        failures = [({"error": word}, server.statistics.tallies.refusals[word]) for word in words]
         yield _counter(
             "failed", "Requests that the cluster could not answer or had no room for, by error", failures
         )

@@ -76,6 +76,8 @@ class Tallies:
     errors: dict[str, int] = field(factory=dict)
     """The number of errors by first word."""
     error_replies: int = 0
+    refusals: Counter[str] = field(factory=Counter)
+    """The node's own errors by first word. A script's error can begin with the same word."""
     failures: int = 0
     """The number of those in FAILURES, since the start."""
     timed_s: float = 0.0
@@ -165,14 +167,16 @@ class Tallies:
             return
         word = reply[1:].split(maxsplit=1)[0].decode("utf-8", "replace")
         self.failures += is_failure(reply)
-        self._count_error(word)
-        if word == "EXECABORT":  # Redis would have refused a command of the transaction, too
-            self._count_error("OOM")
+        # Redis would have refused a command of the transaction, too.
+        for counted in (word, "OOM") if word == "EXECABORT" else (word,):
+            self._count_error(counted)
+            self.refusals[counted] += 1
 
     def reworded(self, old: str, new: str) -> None:
         """Count an error under the word with which it has left. The native core may count it only later."""
-        self.errors[old] = self.errors.get(old, 0) - 1
-        self.errors[new] = self.errors.get(new, 0) + 1
+        for counts in (self.errors, self.refusals):
+            counts[old] = counts.get(old, 0) - 1
+            counts[new] = counts.get(new, 0) + 1
 
     def forget_spans(self) -> None:
         """Drop the durations of calls."""
@@ -185,4 +189,5 @@ class Tallies:
         self.single_s.clear()
         self._commands.clear()
         self.errors.clear()
+        self.refusals.clear()
         self.error_replies = 0
