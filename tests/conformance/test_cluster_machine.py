@@ -191,6 +191,7 @@ def connected_to(path: str, resp: int) -> Iterator[Connection]:
         yield connection
 
 
+@pytest.mark.sampled("RESP3")
 def test_random_commands_of_two_clients_get_the_same_replies_from_a_cluster_and_valkey(
     whole_cluster: LocalCluster, valkey: Connection, server_path: str, resp: int
 ) -> None:

@@ -38,6 +38,7 @@ def test_sample_keys_are_on_several_primaries_or_in_one_slot_as_intended(family:
     assert len({redis_slot(TOGETHER[key]) for key in family.keys}) == 1
 
 
+@pytest.mark.sampled("RESP3")
 @pytest.mark.parametrize("family", FAMILIES, ids=lambda family: family.name)
 def test_random_conversations_with_random_nodes_get_the_same_replies(
     nodes: ClusterSubject, valkey: Connection, family: Family

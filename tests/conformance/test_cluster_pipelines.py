@@ -47,6 +47,7 @@ def pipelined(conversation: list[Request], keys: dict[bytes, bytes]) -> list[Req
     return requests
 
 
+@pytest.mark.sampled("RESP2")
 @pytest.mark.parametrize("family", FAMILIES, ids=lambda family: family.name)
 def test_pipelines_to_one_node_get_the_same_replies(
     nodes: ClusterSubject, valkey: Connection, family: Family

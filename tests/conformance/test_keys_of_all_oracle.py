@@ -48,6 +48,7 @@ def assert_same_keys(valkey: Connection, resp: int, request: list[bytes]) -> Non
         assert ours == valkey(*args), request
 
 
+@pytest.mark.sampled("RESP2")
 @pytest.mark.parametrize("spec", WITH_KEYS, ids=lambda spec: spec.name)
 def test_command_getkeys_matches_valkey_for_random_arguments(
     valkey: Connection, resp: int, spec: CommandSpec

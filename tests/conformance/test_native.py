@@ -161,6 +161,7 @@ def test_requests_that_come_singly_behave_the_same_with_and_without_the_core(req
     assert with_core == without
 
 
+@pytest.mark.sampled
 @pytest.mark.usefixtures("few_slots")
 @pytest.mark.parametrize("seed", range(int(os.environ.get("USUAL_SEEDS", "8"))))
 def test_native_functions_on_collections_do_what_the_python_functions_do(seed: int) -> None:

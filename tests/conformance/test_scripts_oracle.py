@@ -146,6 +146,7 @@ THREE = library("three", registered("f1", "return 3"))
 LONG = library("four", registered("f4", "return 4" + " " * 5000))
 
 
+@pytest.mark.sampled("RESP2")
 @pytest.mark.parametrize("dumped", [[], [ONE], [ONE, TWO], [TWO, LONG]])
 @pytest.mark.parametrize("present", [[], [ONE_AGAIN], [TWO], [THREE]])
 @pytest.mark.parametrize("policy", [[], [b"APPEND"], [b"replace"], [b"FLUSH"]])

@@ -81,6 +81,7 @@ def make(few_slots: None, request: pytest.FixtureRequest) -> Any:
     return request.param
 
 
+@pytest.mark.sampled("RESP2")
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case.test.__name__)
 def test_commands_on_rocksdb_and_redis_get_valkeys_replies(
     case: Case, valkey: Connection, resp: int, make: Any

@@ -50,6 +50,7 @@ def test_streams_get_the_same_replies(
         ask_both(subject, valkey, request, *LOOKS)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("seed", range(6))
 def test_storms_get_the_same_replies(
     make_subject: MakeSubject, valkey: Connection, resp: int, seed: int

@@ -224,6 +224,7 @@ def assert_pongs(connected: socket.socket) -> None:
     assert connected.recv(7) == b"+PONG\r\n"
 
 
+@pytest.mark.thorough
 def test_admin_port_that_is_taken_is_opened_once_it_is_free(own_cluster: LocalCluster) -> None:
     node = own_cluster["node3"]
     node.stop()

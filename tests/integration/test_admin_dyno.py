@@ -12,7 +12,7 @@ from tests.integration.others import java
 from tests.integration.seeded import SeededNodes, seed
 from trio_dynomite.testing.local import HOST, LocalCluster
 
-pytestmark = pytest.mark.integration
+pytestmark = [pytest.mark.integration, pytest.mark.thorough]
 
 KEYS = 100
 

@@ -55,17 +55,20 @@ def finishes(program: str, nodes: list[LocalNode], **environment: str) -> None:
     assert done.returncode == 0, f"{program}:\n{done.stdout[-6000:]}"
 
 
+@pytest.mark.sampled("lock_job")
 @pytest.mark.parametrize("job", ["huey_job", "flask_job", "lock_job", "limits_job", "databases_job"])
 def test_third_party_application_finishes_its_job_on_the_cluster(cluster: LocalCluster, job: str) -> None:
     finishes(f"applications/{job}.py", survivors(cluster))
 
 
+@pytest.mark.sampled("celery")
 @pytest.mark.parametrize("job", ["rq_job", "celery_job", "django_job"])
 def test_third_party_applications_run_over_our_client(cluster: LocalCluster, job: str) -> None:
     assert cluster["node1"].command("FLUSHALL") == b"OK"
     finishes(f"applications/{job}.py", survivors(cluster), COMPAT="yes")
 
 
+@pytest.mark.thorough
 def test_no_acknowledged_job_is_lost_with_a_node(cluster: LocalCluster, tmp_path: Path) -> None:
     """Every worker is within a job, and more are queued. A pop under way could get UNKNOWN."""
     victim, nodes = txn_coordinator(cluster), survivors(cluster)

@@ -37,6 +37,7 @@ def signum(number: int) -> signal.Signals:
     return (signal.SIGTERM, signal.SIGINT)[number % 2]
 
 
+@pytest.mark.thorough
 def test_a_signal_during_the_start_stops_a_node_cleanly(
     make_cluster: MakeCluster, request: pytest.FixtureRequest
 ) -> None:
@@ -58,6 +59,7 @@ def catches_signals(node: LocalNode) -> bool:
     return bool(int(caught, 16) & 1 << signal.SIGTERM - 1)
 
 
+@pytest.mark.thorough
 def test_clean_stop_under_load_leaves_few_outcomes_unknown(make_cluster: MakeCluster) -> None:
     cluster = make_cluster()
     leaving = cluster["node1"]
@@ -88,6 +90,7 @@ def test_sigterm_to_a_node_with_writing_clients_loses_no_write(make_cluster: Mak
         assert_kept(writers, node, QUORUM)
 
 
+@pytest.mark.thorough
 def test_all_nodes_stop_at_once_under_load(make_cluster: MakeCluster) -> None:
     cluster = make_cluster(sections=NO_TIMEOUTS)
     with Writers([*cluster], QUORUM) as writers:
@@ -100,6 +103,7 @@ def test_all_nodes_stop_at_once_under_load(make_cluster: MakeCluster) -> None:
             assert "Traceback" not in node.log_text()
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("is_interrupted", [False, True])
 def test_last_node_of_frozen_cluster_reports_unsent_writes(
     make_cluster: MakeCluster, is_interrupted: bool
@@ -139,6 +143,7 @@ def test_no_client_waits_for_the_last_snapshot(make_cluster: MakeCluster, tmp_pa
     assert node.stop(signal.SIGKILL) == -signal.SIGKILL, "it was still saving"
 
 
+@pytest.mark.thorough
 def test_every_request_that_has_run_gets_its_reply(make_cluster: MakeCluster) -> None:
     cluster = make_cluster(sections={"consistency": {"read": QUORUM, "write": QUORUM}})
     leaving, replies = cluster["node1"], []

@@ -77,6 +77,7 @@ def strike(cluster: LocalCluster, how: str) -> LocalNode:
     return node
 
 
+@pytest.mark.sampled
 @every_driver
 def test_client_loses_no_write_while_nodes_die_and_hang(make_cluster: MakeCluster, driver: str) -> None:
     cluster = make_cluster(sections=SUSPICIOUS)
@@ -137,6 +138,7 @@ def others() -> Iterator[dict[str, str]]:
         }
 
 
+@pytest.mark.thorough
 @every_driver
 @pytest.mark.parametrize("kind", ["single", "cluster"])
 def test_the_client_works_with_redis_and_redis_cluster(
@@ -166,6 +168,7 @@ def test_the_client_works_with_redis_and_redis_cluster(
     run(driver, others[kind], program, decode_responses=True)
 
 
+@pytest.mark.thorough
 def test_watch_in_a_redis_cluster_refuses_keys_of_another_node(others: dict[str, str]) -> None:
     async def program(db: Any) -> None:
         other = next(key for key in map(str, range(100)) if db.where(key)[0] != db.where("watched")[0])
@@ -181,6 +184,7 @@ def test_watch_in_a_redis_cluster_refuses_keys_of_another_node(others: dict[str,
     run("threads", others["cluster"], program)
 
 
+@pytest.mark.thorough
 def test_lock_in_a_redis_cluster_may_have_a_brace_but_no_tag(others: dict[str, str]) -> None:
     async def program(db: Any) -> None:
         for name in ("job:{}", "a}b", "{}{x}"):
@@ -214,6 +218,7 @@ def gets(port: int) -> int:
     return int(stats.get("cmdstat_get", "calls=0,").partition(",")[0].removeprefix("calls="))
 
 
+@pytest.mark.thorough
 @every_driver
 def test_replicas_of_a_redis_cluster_answer_reads_and_take_over(others: dict[str, str], driver: str) -> None:
     async def use(db: Any, near: Any, key: str, turn: int) -> None:
@@ -254,6 +259,7 @@ def test_replicas_of_a_redis_cluster_answer_reads_and_take_over(others: dict[str
     run(driver, others["cluster"], program, decode_responses=True, refresh=0.2)
 
 
+@pytest.mark.thorough
 @every_driver
 def test_the_client_follows_a_moving_slot_of_a_redis_cluster(others: dict[str, str], driver: str) -> None:
     key = f"moving:{driver}"
@@ -289,6 +295,7 @@ def test_the_client_follows_a_moving_slot_of_a_redis_cluster(others: dict[str, s
     run(driver, others["cluster"], program, decode_responses=True)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("kind", ["single", "cluster"])
 def test_compat_works_with_redis_and_redis_cluster(others: dict[str, str], kind: str) -> None:
     compat = pytest.importorskip("trio_dynomite.client.compat", exc_type=ImportError)

@@ -95,6 +95,7 @@ def tried(cluster: LocalCluster) -> Callable[[Client], tuple[Told, str]]:
     return run
 
 
+@pytest.mark.sampled("redis-py-plain", "redis-py-cluster")
 @pytest.mark.parametrize(
     ("client", "part"),
     [(client, part) for client in CLIENTS for part in PARTS if offers(client, part)],
@@ -114,11 +115,13 @@ GOES_ON = {
 BY_SENTINEL = {"clients/goes_on.py": ("redis-py-sentinel",), "node/goes_on.mjs": ("ioredis-sentinel",)}
 
 
+@pytest.mark.thorough
 def test_every_cluster_client_goes_on_when_a_node_dies(make_cluster: MakeCluster) -> None:
     cluster = make_cluster(sections=AT_QUORUM)
     assert_all_go_on(GOES_ON, cluster, cluster["node2"])
 
 
+@pytest.mark.thorough
 def test_clients_of_sentinel_go_on_when_their_master_dies(make_cluster: MakeCluster) -> None:
     cluster = make_cluster(sections={**AT_QUORUM, "cluster": {"primaries": "one rack"}})
     master = cluster["node1"]

@@ -52,6 +52,7 @@ def fill(node, keys, size):
     set_all(node, {f"key{number}": rng.randbytes(size) for number in range(keys)})
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(("old", "new"), [("rocksdb", "memory"), ("memory", "redis"), ("redis", "rocksdb")])
 def test_six_nodes_under_writes_are_restored_into_three_with_another_engine(make_cluster, tmp_path, old, new):
     with s3_server(tmp_path) as env:
@@ -105,6 +106,7 @@ def test_restore_refuses_a_cluster_with_keys_and_undoes_a_flushall(make_cluster,
     assert f"Restoring {first}: about 1 key" in said(done)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("harm", "words"),
     [
@@ -131,6 +133,7 @@ def test_a_harmed_part_is_refused_by_name_and_sent_again(make_cluster, tmp_path,
     assert run(cluster, "backup", "--verify", "--from", newer).returncode == 0
 
 
+@pytest.mark.thorough
 def test_a_later_backup_of_rocksdb_sends_only_new_files(make_cluster, tmp_path):
     node = (cluster := make_cluster(SINGLE, sections("rocksdb")))["node1"]
     fill(node, 3000, 1000)
@@ -144,6 +147,7 @@ def test_a_later_backup_of_rocksdb_sends_only_new_files(make_cluster, tmp_path):
     assert node.command("DBSIZE") == 3001
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("victim", ["node3", "node1"], ids=["sender", "leader"])
 def test_a_backup_survives_the_death_of_a_node_or_fails_clearly(make_cluster, tmp_path, victim):
     cluster = make_cluster(None, sections(backup={"rate": "100kb"}))
@@ -160,6 +164,7 @@ def test_a_backup_survives_the_death_of_a_node_or_fails_clearly(make_cluster, tm
         assert "node1 has led it, and has stopped" in said(done)
 
 
+@pytest.mark.thorough
 def test_an_interrupted_restore_is_not_backed_up_and_is_repeated(make_cluster, tmp_path):
     node = (cluster := make_cluster(SINGLE, sections()))["node1"]
     fill(node, 20_000, 10)
@@ -223,6 +228,7 @@ def test_the_database_setup_undoes_a_flushall_of_a_hash_above_the_limit(tmp_path
         assert db.info("all")["rocksdb_room_bytes"] > 0
 
 
+@pytest.mark.thorough
 def test_restore_passes_over_a_node_that_hangs(make_cluster, tmp_path):
     node = (cluster := make_cluster(None, sections(**SUSPICIOUS)))["node2"]
     node.command("SET", "kept", "1")
@@ -246,6 +252,7 @@ def test_a_single_node_follows_the_schedule(make_cluster, tmp_path):
     assert "there is no backup in" in said(run(cluster, "backup", "--list", "--from", tmp_path / "mistyped"))
 
 
+@pytest.mark.thorough
 def test_backups_from_before_the_cluster_has_its_id_are_made_and_pruned(make_cluster, tmp_path):
     settings = {"destination": str(folder := tmp_path / "backups"), "every": "1s", "keep": 1}
     cluster = make_cluster(
@@ -262,6 +269,7 @@ def test_backups_from_before_the_cluster_has_its_id_are_made_and_pruned(make_clu
     wait_until(lambda: early.isdisjoint(folder.glob("*.json")), "they are pruned")
 
 
+@pytest.mark.thorough
 def test_the_schedule_keeps_the_newest_backups_and_reports_a_failure(make_cluster, tmp_path):
     folder = tmp_path / "backups"
     settings = {"destination": str(folder), "every": "1s", "keep": 2}
@@ -297,6 +305,7 @@ def test_only_a_token_may_name_a_destination(make_cluster, tmp_path):
     assert (answer.status_code, [*tmp_path.iterdir()]) == (403, [])
 
 
+@pytest.mark.thorough
 def test_import_reads_the_snapshots_of_nodes(make_cluster):
     old = make_cluster({"dc1": [2]}, {"storage": {"snapshot_every": "1h"}})
     for words in WRITES:

@@ -52,6 +52,7 @@ def test_blocked_client_outlasts_the_death_of_the_primary(make_cluster: MakeClus
     assert_accounted(works, others[0])
 
 
+@pytest.mark.thorough
 def test_nothing_is_lost_or_doubled_while_primaries_die(make_cluster: MakeCluster) -> None:
     cluster = make_cluster()
     victim, others = start(cluster)

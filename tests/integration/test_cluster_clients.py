@@ -41,6 +41,7 @@ def forwarded(cluster: LocalCluster) -> int:
     return sum(int(node.info("stats")["requests_forwarded"]) for node in cluster)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("protocol", [2, 3])
 def test_redis_py_goes_straight_to_the_primary(cluster: LocalCluster, protocol: int) -> None:
     with redis_cluster(cluster["node2"], protocol=protocol) as connected:
@@ -99,6 +100,7 @@ async def test_coredis_on_trio_works_without_cluster_mode(cluster: LocalCluster)
             await connected.incr("coredis")
 
 
+@pytest.mark.thorough
 def test_a_cluster_client_goes_on_when_a_primary_dies(make_cluster: MakeCluster) -> None:
     cluster = make_cluster(sections={"consistency": {"read": QUORUM, "write": QUORUM}})
     victim = cluster["node2"]

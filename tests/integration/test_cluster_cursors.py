@@ -153,6 +153,7 @@ def scan(clients: Clients, kind: Kind, turns: dict[int, Callable[[], None]]) -> 
     raise AssertionError(f"no end after {PAGES_MAX} pages")
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("victim", ["node1", "node2", "node3"])
 def test_scan_finds_lasting_keys_despite_writes_and_a_crash(cluster: LocalCluster, victim: str) -> None:
     clients = Clients(cluster, Random(1))

@@ -14,6 +14,7 @@ pytestmark = pytest.mark.integration
 KEYS = 300
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("engine", ["memory", "rocksdb"])
 def test_tombstones_stay_until_the_down_replica_has_them(
     make_cluster: MakeCluster, tmp_path: Path, engine: str

@@ -50,6 +50,7 @@ def test_a_killed_primary_loses_nothing_that_was_acknowledged(make_cluster: Make
     wait_converged(cluster, writers)
 
 
+@pytest.mark.thorough
 def test_every_node_is_killed_in_turn_under_load(make_cluster: MakeCluster) -> None:
     cluster = make_cluster()
     with Writers([*cluster], QUORUM) as writers:
@@ -115,6 +116,7 @@ def test_refused_quorum_write_fails_at_once_and_stores_nothing(make_cluster: Mak
             assert connected.mget("before", "alone", "counter", key) == [b"kept", b"goes on", b"1", None]
 
 
+@pytest.mark.thorough
 def test_node_that_restarts_empty_serves_only_after_it_has_copied_all_keys(make_cluster: MakeCluster) -> None:
     cluster = make_cluster()
     with client(cluster["node2"], QUORUM) as connected:

@@ -8,6 +8,7 @@ from trio_dynomite.testing.local import wait_until
 pytestmark = pytest.mark.integration
 
 
+@pytest.mark.thorough
 def test_a_tunnel_ends_when_its_link_is_repaired(tmp_path):
     sections = {"cluster": {"seeds": []}, "timeouts": {"down_after": "4s", "connect": "4s"}}
     with SixNodes(sections, tmp_path) as cluster:

@@ -20,7 +20,7 @@ PHONE = {"width": 390, "height": 844}
 DASH = "\N{EN DASH}"
 LONG = "storage-node-0017.rack-b.frankfurt.europe.production.example.com"
 
-pytestmark = pytest.mark.integration
+pytestmark = [pytest.mark.integration, pytest.mark.thorough]
 
 
 @pytest.fixture(scope="module")

@@ -61,6 +61,7 @@ def test_a_write_in_each_datacenter_is_read_at_once_in_the_other(make_cluster: M
             assert reader.get("each") == b"%d" % number
 
 
+@pytest.mark.thorough
 def test_counters_of_both_datacenters_add_up(make_cluster: MakeCluster) -> None:
     cluster = make_cluster(LAYOUT)
     with Writers([*cluster], QUORUM) as writers:
@@ -68,6 +69,7 @@ def test_counters_of_both_datacenters_add_up(make_cluster: MakeCluster) -> None:
     wait_converged(cluster, writers)
 
 
+@pytest.mark.thorough
 def test_a_datacenter_that_was_cut_off_converges(make_cluster: MakeCluster) -> None:
     cluster = make_cluster(LAYOUT)
     west, east = nodes_of(cluster, "dc1"), nodes_of(cluster, "dc2")
@@ -120,6 +122,7 @@ def refusal(writer: redis.Redis) -> str:
     return ""
 
 
+@pytest.mark.thorough
 def test_a_frozen_datacenter_does_not_hold_up_the_other(make_cluster: MakeCluster) -> None:
     cluster = make_cluster(LAYOUT, SUSPICIOUS)
     west, east = nodes_of(cluster, "dc1"), nodes_of(cluster, "dc2")

@@ -61,6 +61,7 @@ def example(name: str) -> subprocess.CompletedProcess[str]:
     return run(*runner, str(EXAMPLES / name), *ARGUMENTS.get(name, ()))
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("name", sorted(path.name for path in EXAMPLES.glob("[!_]*.py")))
 def test_example_programs_run_unchanged(name: str) -> None:
     done = example(name)

@@ -74,6 +74,7 @@ def test_export_loads_in_real_servers_and_import_restores_the_same_keys(
     assert differences(before, contents(port, 2)) == {}
 
 
+@pytest.mark.sampled("valkey-9")
 @pytest.mark.parametrize(("name", "kind"), [("redis-7.4", REDIS_8), ("valkey-9", VALKEY)])
 def test_fields_expire_in_the_format_of_a_newer_server(
     name: str, kind: str, cluster: LocalCluster, tmp_path: Path, hold_ports: HoldPorts

@@ -301,6 +301,7 @@ def keep_a_redis_below_a_node(reader: Reader, port: int) -> None:
         assert reader.shell("trio-dynomite cli keys old", folder="above") == "old\n"
 
 
+@pytest.mark.thorough
 def test_commands_in_the_guides_work_on_the_default_cluster(
     tmp_path: Path, terminals: list[Terminal], hold_ports: HoldPorts
 ) -> None:

@@ -83,6 +83,7 @@ def soon_ms() -> float:
     return time.time() * 1000 + 2 * SOON_MS
 
 
+@pytest.mark.sampled
 @MODES
 @pytest.mark.parametrize("seed", SEEDS)
 @pytest.mark.parametrize("kind", SERVERS or [VALKEY])
@@ -142,6 +143,7 @@ def move_slot(slot: int, old: Any, new: Any, work: Callable[[], None]) -> None:
         each.execute_command("CLUSTER", "SETSLOT", slot, "NODE", new_id)
 
 
+@pytest.mark.thorough
 @MODES
 @pytest.mark.parametrize("seed", SEEDS)
 @pytest.mark.parametrize("kind", SERVERS or [REDIS])
@@ -232,6 +234,7 @@ def test_changes_from_a_replica_stay_in_their_database(
     assert set(contents(cluster["node1"].port, 2)) == {(1, b"before"), (1, b"after")}
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     "settings",
     [

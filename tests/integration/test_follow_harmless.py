@@ -163,6 +163,7 @@ CONFLICTS = {
 """For each key, what the source has, what the cluster writes, and what the source does then."""
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("options", [(), HOSTED], ids=["replica", "events"])
 def test_a_key_is_named_only_if_it_loses_a_write_of_either_side(
     options: tuple[str, ...], cluster: LocalCluster, tmp_path: Path, hold_ports: HoldPorts

@@ -82,6 +82,7 @@ def form_cluster(primaries: Sequence[Any], replica: Any) -> None:
     wait_until(lambda: run(primaries[0], "INCR {b}writes; WAIT 1 100"), "the replica is in step")
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("flags", [(), ("--scan",)], ids=["replica", "events"])
 def test_a_gap_and_a_second_start_copy_only_what_the_source_has_changed(
     flags: tuple[str, ...], cluster: LocalCluster, moved: Any, tmp_path: Path, hold_ports: HoldPorts
@@ -119,6 +120,7 @@ def test_a_gap_and_a_second_start_copy_only_what_the_source_has_changed(
     assert run(moved, "EXISTS stays jobs session replayed members events") == 0
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("options", [(), HOSTED], ids=["replica", "events"])
 def test_a_crashed_source_takes_back_only_the_keys_that_it_writes_again(
     options: tuple[str, ...], cluster: LocalCluster, moved: Any, tmp_path: Path, hold_ports: HoldPorts
@@ -161,6 +163,7 @@ def test_a_crashed_source_takes_back_only_the_keys_that_it_writes_again(
     assert contents(cluster["node1"].port, 2) == before | {(0, b"first"): (("string", b"1"), 0)}
 
 
+@pytest.mark.thorough
 def test_the_last_writes_of_a_demoted_primary_stay_in_the_cluster_and_are_named(
     cluster: LocalCluster, moved: Any, tmp_path: Path, hold_ports: HoldPorts
 ) -> None:
@@ -238,6 +241,7 @@ def test_a_followed_shard_can_assign_slots_and_fail_over(
             check_compared(moved, *stop(running))
 
 
+@pytest.mark.thorough
 def test_differing_values_of_the_cluster_are_overwritten_only_with_a_record_or_with_replace(
     cluster: LocalCluster, moved: Any, tmp_path: Path, hold_ports: HoldPorts
 ) -> None:
@@ -267,6 +271,7 @@ def test_differing_values_of_the_cluster_are_overwritten_only_with_a_record_or_w
     assert {file.stat().st_mode & 0o777 for file in files} == {0o600}
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("has_record", [True, False], ids=["record", "none"])
 def test_patterns_choose_a_side_for_each_application(
     has_record: bool, cluster: LocalCluster, moved: Any, tmp_path: Path, hold_ports: HoldPorts
@@ -319,6 +324,7 @@ def test_a_user_who_cannot_abort_a_failover_does_not_become_a_replica(
         assert (running.process.returncode, facts(source)["sync_full"]) == (2, "0")
 
 
+@pytest.mark.thorough
 def test_a_crashed_cluster_gets_lost_keys_again_and_older_ones_are_named_even_after_a_clean_restart(
     tmp_path: Path, hold_ports: HoldPorts
 ) -> None:

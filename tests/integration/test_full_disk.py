@@ -73,6 +73,7 @@ def test_writes_are_refused_before_the_disk_is_full(
     assert log.count("disk.full") == log.count("disk.healed") == 1
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("engine", ["rocksdb", "redis"])
 def test_write_that_a_full_disk_refused_is_stored_once_there_is_room(
     make_cluster: MakeCluster, small_disk: Path, engine: str

@@ -52,6 +52,7 @@ def advised(node: LocalNode, kind: str) -> list[str]:
     return found[-1]["arguments"]
 
 
+@pytest.mark.thorough
 def test_the_advice_leads_from_lost_writes_to_a_home(cluster, operator) -> None:
     west, east = cluster["node1"], cluster["node4"]
     assert advised(west, "homes_unchosen") == ["home", "west"]
@@ -80,6 +81,7 @@ def test_the_advice_leads_from_lost_writes_to_a_home(cluster, operator) -> None:
     assert len(operator(west, "home", "--remove", "--prefix", "jobs:")[1]["rules"]) == 1
 
 
+@pytest.mark.thorough
 def test_a_home_that_was_taken_over_gives_way(cluster, operator) -> None:
     with ExitStack() as stack:
         west, east = (stack.enter_context(client(cluster[name], QUORUM)) for name in ("node1", "node4"))
@@ -127,6 +129,7 @@ def test_homes_outlive_a_cluster_that_stores_nothing(make_cluster) -> None:
     assert get(cluster["node2"], "/api/homes").json()["rules"] == rules
 
 
+@pytest.mark.thorough
 def test_a_cluster_client_learns_only_of_its_own_datacenter(cluster) -> None:
     for node in (cluster["node1"], cluster["node4"]):
         near = {

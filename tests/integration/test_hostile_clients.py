@@ -44,6 +44,7 @@ def test_client_that_never_reads_uses_bounded_memory_and_slows_no_other(
     bystander.assert_kept_its_pace()
 
 
+@pytest.mark.thorough
 def test_a_client_that_never_reads_forwarded_replies_costs_little_memory(make_cluster: MakeCluster) -> None:
     cluster = make_cluster()
     node = cluster["node1"]
@@ -102,6 +103,7 @@ def test_a_client_that_closes_its_sending_side_still_gets_its_replies(make_clust
     assert said == b"$4\r\nlast\r\n" * 1000 + b"+OK\r\n"
 
 
+@pytest.mark.thorough
 def test_a_value_of_100_mb_is_written_and_read_through_other_nodes(make_cluster: MakeCluster) -> None:
     cluster = make_cluster()
     value = os.urandom(MB) * 100
@@ -114,6 +116,7 @@ def test_a_value_of_100_mb_is_written_and_read_through_other_nodes(make_cluster:
             assert connected.delete("huge") == 1
 
 
+@pytest.mark.thorough
 def test_thousands_of_connections_are_served_up_to_the_limit(make_cluster: MakeCluster) -> None:
     count = allowed_connections()
     node = make_cluster({"dc1": [1]}, {"limits": {"clients": count + 1}})["node1"]

@@ -260,6 +260,7 @@ def files_of(node: LocalNode) -> int:
     return len(os.listdir(f"/proc/{node.pid}/fd"))
 
 
+@pytest.mark.thorough
 def test_unfinished_handshakes_cost_little_and_block_no_client(subject: Subject) -> None:
     node = subject.node
     files, size, dropped = files_of(node), resident(node), subject.fact("dropped")

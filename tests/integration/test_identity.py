@@ -61,6 +61,7 @@ def test_node_exits_if_one_config_change_enables_seeds_and_replaces_a_node(make_
     assert "may have data that this node lacks (node2)" in node.log_text()
 
 
+@pytest.mark.thorough
 def test_node_exits_if_seeds_are_enabled_while_a_deleted_majority_may_have_writes(
     make_cluster: MakeCluster,
 ) -> None:

@@ -95,6 +95,7 @@ def check_everything(cluster: LocalCluster) -> None:
         assert db.zrange("sorted", 0, -1, withscores=True) == [(b"m", 1.5)]
 
 
+@pytest.mark.sampled
 @EACH_KIND
 def test_import_copies_all_databases_repeatedly_whichever_one_the_url_names(
     cluster: LocalCluster, server: Any
@@ -112,6 +113,7 @@ def test_import_copies_all_databases_repeatedly_whichever_one_the_url_names(
     assert counted == [(0, MANY + 4, MANY + 4), (4, 1, 1)]
 
 
+@pytest.mark.thorough
 def test_import_writes_at_the_configured_level_into_a_cluster_without_a_quorum(
     make_cluster: Any, tmp_path: Path
 ) -> None:
@@ -156,6 +158,7 @@ def test_import_waits_for_a_source_that_is_still_loading(tmp_path: Path) -> None
         assert trio.run(databases, source) == [0, 5]
 
 
+@pytest.mark.thorough
 @EACH_KIND
 def test_import_copies_a_snapshot_but_nothing_of_a_damaged_one(
     cluster: LocalCluster, server: Any, tmp_path: Path
@@ -186,6 +189,7 @@ def test_refused_and_unreadable_keys_are_named_and_the_rest_is_copied(
     assert (refused, outcome["different"]) == ([(0, "open long"), (0, "secret"), (5, "open too")], [])
 
 
+@pytest.mark.thorough
 @EACH_KIND
 def test_stopped_import_first_copies_the_pending_changes(cluster: LocalCluster, server: Any) -> None:
     empty(cluster)
@@ -243,6 +247,7 @@ def test_an_impossible_import_gives_a_one_line_error(words: list[str], reason: s
     assert "Traceback" not in said
 
 
+@pytest.mark.thorough
 @EACH_KIND
 def test_import_from_a_nodes_own_storage_server_gives_its_keys_to_all_nodes(
     make_cluster: Any, server: Any

@@ -140,6 +140,7 @@ def test_stop_during_start_prints_no_traceback(launch: Launch, after_s: float) -
     assert "Traceback" not in node.text()
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("behaviour", "code", "said"),
     [
@@ -159,6 +160,7 @@ def test_a_node_that_fails_says_why_with_its_exit_code(
     assert ("Traceback" in node.text()) == (behaviour == "crashes")
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("signum", [signal.SIGTERM, signal.SIGINT])
 def test_the_supervisor_stops_all_nodes_in_order(launch: Launch, signum: int) -> None:
     supervisor = launch("supervise", "5", "n1=serves", "n2=serves", "n3=serves")
@@ -193,6 +195,7 @@ def test_supervisor_restarts_a_node_that_crashes_once(launch: Launch) -> None:
     assert supervisor.stop() == 0
 
 
+@pytest.mark.thorough
 def test_supervisor_gives_up_only_the_node_that_keeps_crashing(launch: Launch) -> None:
     supervisor = launch("supervise", "5", "n1=crashes", "n2=serves")
 
@@ -203,6 +206,7 @@ def test_supervisor_gives_up_only_the_node_that_keeps_crashing(launch: Launch) -
     assert "in order" in supervisor.text()
 
 
+@pytest.mark.thorough
 def test_the_supervisor_ends_when_every_node_was_given_up(launch: Launch) -> None:
     supervisor = launch("supervise", "5", "n1=crashes")
 
@@ -268,6 +272,7 @@ def test_signal_to_both_supervisor_and_node_does_not_force_the_stop(launch: Laun
     assert "stopping at once" not in supervisor.text()
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("after_s", [0.1, 0.2, 0.3, 0.35, 0.4, 0.5, 0.6])
 def test_the_supervisor_stops_at_any_moment_of_the_start(launch: Launch, after_s: float) -> None:
     supervisor = launch("supervise", "0.5", "n1=starts", "n2=serves")

@@ -57,6 +57,7 @@ def node(cluster: PatientCluster) -> LocalNode:
 
 
 # With "everysec", Redis replies before it writes to its file while a slow disk syncs.
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("engine", "settings"),
     [("memcached", {}), ("redis", {"append_only": "always"}), ("redis", {"append_only": "no"})],
@@ -300,6 +301,7 @@ def test_a_node_whose_server_still_loads_stops_at_once(tmp_path: Path) -> None:
         cluster.end()
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("engine", ["redis"])
 @pytest.mark.parametrize(
     ("change", "setting"),

@@ -228,6 +228,7 @@ class Writing:
         self._ending.set()
 
 
+@pytest.mark.thorough
 def test_quorum_writes_survive_a_kill(make_cluster: MakeCluster) -> None:
     cluster = make_cluster(sections={"consistency": {"read": QUORUM, "write": QUORUM}})
     victim, *others = cluster

@@ -67,6 +67,7 @@ def test_flushall_empties_memcached_storage(cluster: LocalCluster) -> None:
     assert first.command("GET", "k:1") == b"again"
 
 
+@pytest.mark.thorough
 def test_returning_node_with_empty_memcached_hides_no_keys(cluster: LocalCluster) -> None:
     first, second, third = cluster
     for number in range(100):
@@ -84,6 +85,7 @@ def test_returning_node_with_empty_memcached_hides_no_keys(cluster: LocalCluster
         ]
 
 
+@pytest.mark.thorough
 def test_emptied_cache_refills_from_peers_on_use(make_cluster: MakeCluster, tmp_path: Path) -> None:
     sections: dict[str, dict[str, object]] = {"storage": {"engine": "memcached", "path": str(tmp_path)}}
     cluster = make_cluster(sections=sections)

@@ -39,6 +39,7 @@ def test_every_type_is_the_same_in_every_engine(make_cluster: MakeCluster, tmp_p
         wait_until(lambda node=node: [node.command(*read) for read in READS] == wanted, f"{name} has it all")
 
 
+@pytest.mark.thorough
 def test_returning_node_catches_up_from_another_engine(make_cluster: MakeCluster, tmp_path: Path) -> None:
     cluster = mixed(make_cluster, tmp_path)
     with Writers(list(cluster)) as writers:
@@ -54,6 +55,7 @@ def test_returning_node_catches_up_from_another_engine(make_cluster: MakeCluster
         assert_kept(writers, node, QUORUM)
 
 
+@pytest.mark.thorough
 def test_a_killed_storage_server_loses_no_acknowledged_write(
     make_cluster: MakeCluster, tmp_path: Path
 ) -> None:
@@ -83,6 +85,7 @@ def test_a_missing_server_program_is_a_configuration_error(make_cluster: MakeClu
     assert "redis.server: '/opt/none' is not a program that can be run" in node.log_text()
 
 
+@pytest.mark.thorough
 def test_nodes_in_memory_know_that_the_default_engine_keeps_data(make_cluster: MakeCluster) -> None:
     sections = {"storage": {"engine": "rocksdb"}, "timeouts": {"warm_up": "1s"}}
     cluster = make_cluster(None, {**sections, "consistency": {"read": QUORUM, "write": QUORUM}}, start=False)
@@ -106,6 +109,7 @@ def test_nodes_in_memory_know_that_the_default_engine_keeps_data(make_cluster: M
     assert first.command("GET", "key") == b"value"
 
 
+@pytest.mark.thorough
 def test_node_in_memory_that_knows_only_seeds_begins_no_second_cluster(tmp_path: Path) -> None:
     sections = (
         f'[storage]\npath = "{tmp_path / "data"}"\n[consistency]\nread = "{QUORUM}"\nwrite = "{QUORUM}"'

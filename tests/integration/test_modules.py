@@ -90,6 +90,7 @@ def refused(node: LocalNode, *request: str) -> str:
     return str(reply)
 
 
+@pytest.mark.sampled
 def test_module_command_runs_through_any_node(cluster: LocalCluster) -> None:
     for number in range(12):
         assert cluster[f"node{number % 3 + 1}"].command("PROBE.ADD", f"key{number}", str(number)) == number
@@ -213,6 +214,7 @@ def test_acl_rules_apply_to_module_commands(cluster: LocalCluster) -> None:
         connected.execute_command("PROBE.GET", "key1")
 
 
+@pytest.mark.thorough
 def test_a_pipeline_is_answered_as_if_one_ran_after_the_other(cluster: LocalCluster) -> None:
     for node in cluster:
         key = key_led_by(cluster, node, "piped")
@@ -260,6 +262,7 @@ def test_read_after_watch_does_not_see_later_writes(cluster: LocalCluster) -> No
             assert pipeline.execute() == [5, True, 5, 6]
 
 
+@pytest.mark.thorough
 def test_primary_whose_server_refuses_module_writes_is_replaced(own_cluster: LocalCluster) -> None:
     node, key = own_cluster["node1"], key_led_by(own_cluster, own_cluster["node1"], "refused")
     assert ServerSide(node).redis.config_set("min-replicas-to-write", 1)
@@ -269,6 +272,7 @@ def test_primary_whose_server_refuses_module_writes_is_replaced(own_cluster: Loc
     assert primary_of(own_cluster, key) is not node
 
 
+@pytest.mark.thorough
 def test_a_modules_keyspace_events_are_published(own_cluster: LocalCluster) -> None:
     node = primary_of(own_cluster, "heard")
     with client(node) as connected, client(node) as listener:
@@ -320,6 +324,7 @@ class Adders:
             thread.join()
 
 
+@pytest.mark.thorough
 def test_acknowledged_writes_survive_killed_servers_and_nodes(own_cluster: LocalCluster) -> None:
     cluster = own_cluster
     keys = [key_led_by(cluster, node, "added") for node in cluster]
@@ -350,6 +355,7 @@ def test_acknowledged_writes_survive_killed_servers_and_nodes(own_cluster: Local
         wait_equal(cluster, "DUMP", key)
 
 
+@pytest.mark.thorough
 def test_flushes_remove_a_modules_keys_in_pipeline_order(cluster: LocalCluster) -> None:
     keys, rounds = [key_led_by(cluster, node, "flushed") for node in cluster], sized(3, 10)
     for node in cluster:
@@ -373,6 +379,7 @@ def test_flushes_remove_a_modules_keys_in_pipeline_order(cluster: LocalCluster) 
     assert wait_equal(cluster, "DBSIZE") == 0
 
 
+@pytest.mark.thorough
 def test_replicas_without_the_module_store_its_values(
     make_cluster: Any, module: Path, tmp_path: Path
 ) -> None:
@@ -447,6 +454,7 @@ def test_a_module_that_is_loaded_later_finds_its_restored_values(
     assert alone.command("PROBE.ADD", "kept", "1") == 43
 
 
+@pytest.mark.thorough
 def test_a_module_command_that_crashes_its_server_gets_unknown(
     make_cluster: Any, module: Path, tmp_path: Path
 ) -> None:
@@ -462,6 +470,7 @@ def test_a_module_command_that_crashes_its_server_gets_unknown(
     assert wait_equal(cluster, "PROBE.GET", key) in (1, 2)
 
 
+@pytest.mark.thorough
 def test_vector_sets_of_redis_8_work_in_both_protocols(make_cluster: Any, tmp_path: Path) -> None:
     cluster = make_cluster(None, sections(tmp_path, binary_of("redis8")))
     node = cluster["node1"]

@@ -158,6 +158,7 @@ def test_replace_runs_a_node_from_a_file_of_its_own(
     assert f"127.0.0.1:{cluster['node1'].peer_port}" in Path(file).read_text(encoding="utf-8")
 
 
+@pytest.mark.thorough
 def test_rebalance_add_gives_a_removed_node_its_configured_weight(capsys: pytest.CaptureFixture[str]) -> None:
     cluster = PatientCluster({"dc1": [2]}, SECTIONS)
     file = cluster.directory / "cluster.toml"

@@ -40,7 +40,7 @@ LIBRARIES = {
 _PATIENT = {"down_after": "4s", "request": "30s", "connect": "4s", "script": "10s"}
 """A slow node must not count as a second fault."""
 
-pytestmark = [pytest.mark.integration, pytest.mark.ends_within(240 + JOBS // 2)]
+pytestmark = [pytest.mark.integration, pytest.mark.ends_within(240 + JOBS // 2), pytest.mark.thorough]
 
 
 @define

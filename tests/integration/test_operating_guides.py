@@ -123,6 +123,7 @@ def back_up_redis(reader: Reader, port: int) -> None:
         assert client.get("greeting") is None
 
 
+@pytest.mark.thorough
 def test_backups_of_each_engine_undo_a_flush_and_runbooks_work(tmp_path: Path, hold_ports: HoldPorts) -> None:
     port = hold_ports(30)[0]
     changes = {"db1": HOST, "8102": port, "7100": port, "7102": port + 2, "/mnt/backups": tmp_path / "shared"}
@@ -143,6 +144,7 @@ def wait_own(reader: Reader, *names: str) -> None:
     wait_until(own, "the new nodes have slots")
 
 
+@pytest.mark.thorough
 def test_a_cluster_grows_and_shrinks(tmp_path: Path, hold_ports: HoldPorts) -> None:
     port = hold_ports(50)[0]
     reader = Reader(tmp_path, ON_GROWING, {"10.0.0.1": HOST, "7101": port + 1, "node4 node5 node6": "node4"})

@@ -19,7 +19,7 @@ from tests.integration.conftest import MakeCluster
 from tests.integration.hostile import MB, Bystander, Peak, command, connect, resident, send_and_never_read
 from trio_dynomite.testing.local import PATIENCE_S, LocalNode, wait_until
 
-pytestmark = pytest.mark.integration
+pytestmark = [pytest.mark.integration, pytest.mark.thorough]
 
 LIMITS = {
     "client_input": "8mb",

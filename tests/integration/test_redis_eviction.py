@@ -65,6 +65,7 @@ def external(folder: Path) -> Iterator[tuple[LocalNode, redis.Redis]]:
             yield cluster["node1"], server
 
 
+@pytest.mark.thorough
 def test_an_eviction_deletes_the_key_on_all_replicas(tmp_path: Path) -> None:
     """The second node has more memory, so the first must ask it to delete its keys."""
     section = settings(tmp_path, memory=LIMIT, memory_policy="allkeys-lru", append_only="no")
@@ -110,6 +111,7 @@ def test_keys_are_counted_again_if_the_server_has_evicted(tmp_path: Path) -> Non
         assert whole_keys(server) == {b"kept"}
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("policy", ["allkeys-lru", "volatile-lru"])
 def test_write_to_a_key_evicted_by_the_primarys_redis_brings_no_old_value_back(
     tmp_path: Path, policy: str

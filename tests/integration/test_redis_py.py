@@ -54,6 +54,7 @@ def test_keys_expire_and_persist(connected: Any) -> None:
     assert [connected.ttl("short"), connected.ttl("long")] == [-2, -1]
 
 
+@pytest.mark.sampled
 def test_a_pipeline_is_answered_in_order(connected: Any, cluster: LocalCluster) -> None:
     pipeline = connected.pipeline(transaction=False)
     expected: list[Any] = []

@@ -114,6 +114,7 @@ def some_command(rng, client):
     )
 
 
+@pytest.mark.thorough
 def test_core_with_tiny_cache_matches_the_memory_engine(tmp_path: Path) -> None:
     def converse(port, number):
         rng, replies = Random(number), []

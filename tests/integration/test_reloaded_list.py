@@ -14,6 +14,7 @@ pytestmark = pytest.mark.integration
 KEYS = [f"key:{number}" for number in range(20)]
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("engine", ["memory", pytest.param("redis", marks=pytest.mark.needs("redis-server"))])
 def test_a_node_is_exchanged_for_another_without_a_restart(make_cluster: MakeCluster, engine: str) -> None:
     cluster = make_cluster({"dc1": [3]}, {"storage": {"engine": engine}}, start=False)

@@ -40,6 +40,7 @@ def test_a_lone_node_has_its_data_after_a_stop_and_after_a_kill(
     assert node.command("DBSIZE") == 0
 
 
+@pytest.mark.thorough
 def test_a_node_that_comes_back_with_data_learns_what_it_missed(
     make_cluster: MakeCluster, tmp_path: Path
 ) -> None:
@@ -56,6 +57,7 @@ def test_a_node_that_comes_back_with_data_learns_what_it_missed(
     wait_converged(cluster, writers)
 
 
+@pytest.mark.thorough
 def test_a_cluster_that_was_stopped_as_a_whole_goes_on(make_cluster: MakeCluster, tmp_path: Path) -> None:
     cluster: LocalCluster = make_cluster(None, on_disk(tmp_path))
     for request in WRITES:

@@ -39,6 +39,7 @@ def wait_alike(cluster: LocalCluster) -> None:
     )
 
 
+@pytest.mark.thorough
 def test_a_cluster_is_restored_from_backups_that_were_made_under_load(
     make_cluster: MakeCluster, tmp_path: Path
 ) -> None:
@@ -75,6 +76,7 @@ def test_a_cluster_is_restored_from_backups_that_were_made_under_load(
             assert connected.scard("set") == 1000
 
 
+@pytest.mark.thorough
 def test_a_node_restored_from_an_old_backup_brings_nothing_back(
     make_cluster: MakeCluster, tmp_path: Path
 ) -> None:
@@ -119,6 +121,7 @@ def imported(source: Path, node: LocalNode) -> subprocess.CompletedProcess[str]:
     return subprocess.run(command, capture_output=True, text=True, check=False)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("engine", ["rocksdb", "redis"])
 def test_scheduled_backups_are_imported_into_a_cluster_of_another_size(
     make_cluster: MakeCluster, tmp_path: Path, engine: str

@@ -30,6 +30,7 @@ CRASHES = int(os.environ.get("TRIO_DYNOMITE_CRASHES", "3"))
 SLOTS = make("slots", "{}")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("durability", ["always", "none"])
 def test_a_killed_node_has_all_that_it_acknowledged(
     make_cluster: MakeCluster, tmp_path: Path, durability: str
@@ -89,6 +90,7 @@ class Machine:
             os.truncate(file, min(file.stat().st_size, self.lengths.get(file.name, 0)))
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("seed", range(CRASHES))
 def test_synced_rocksdb_writes_survive_a_power_failure_intact(tmp_path: Path, seed: int) -> None:
     rng, machine = Random(seed), Machine(tmp_path / "data")

@@ -62,6 +62,7 @@ def started(folder: Path) -> Iterator[subprocess.Popen[bytes]]:
         node.communicate(timeout=PATIENCE_S)
 
 
+@pytest.mark.thorough
 def test_a_converted_redis_conf_starts_with_tls(tmp_path: Path, hold_ports: HoldPorts) -> None:
     port, tls_port, peer_port, admin_port = hold_ports(4)
     for words in (["init"], ["node", "redis"], ["client", "shop"]):
@@ -84,6 +85,7 @@ def test_a_converted_redis_conf_starts_with_tls(tmp_path: Path, hold_ports: Hold
         assert run(tmp_path, "backup").returncode == 0
 
 
+@pytest.mark.thorough
 def test_a_new_cluster_speaks_tls(tmp_path: Path, hold_ports: HoldPorts) -> None:
     port = hold_ports(10)[0]
     reader = Reader(tmp_path, WITH_TLS, {"7100": port, "/run/secrets/redis": "password", "NAME": "shop"})

@@ -32,6 +32,7 @@ def three_racks(seeded: SeededNodes, host: str = "127.0.0.1") -> None:
         seeded.configure(name, seed(seeded["node1"]))
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("order", ["213", "321"])
 def test_one_seed_is_enough_in_whatever_order_they_start(seeded: SeededNodes, order: str) -> None:
     three_racks(seeded)
@@ -66,6 +67,7 @@ def test_killed_nodes_remember_their_cluster_at_other_addresses(tmp_path: Path) 
             assert both.set("greeting", "hello")
 
 
+@pytest.mark.thorough
 def test_a_seeds_file_may_come_later(seeded: SeededNodes) -> None:
     for name in NAMES:
         seeded.lay_out(name, f"rack-{name}")
@@ -114,6 +116,7 @@ def test_three_nodes_on_ipv6_and_a_cluster_client(seeded: SeededNodes) -> None:
     assert {line.split()[1] for line in lines if "slave" in line.split()[2]} == places
 
 
+@pytest.mark.thorough
 def test_a_node_joins_and_is_forgotten_while_others_write(seeded: SeededNodes) -> None:
     three_racks(seeded)
     for name in NAMES:

@@ -192,6 +192,7 @@ async def test_read_repair_ends_its_comparisons_and_reads_continue(cluster: Clus
         assert repair.compared == 1
 
 
+@pytest.mark.thorough
 async def test_failure_detection_cancels_the_scope_of_a_silent_peer(cluster: Cluster) -> None:
     async with running(cluster("ab", down_after="600ms")) as (a, b):
         roster, supervisor = a.coordinator.roster, a.supervisors.of_peer["b"]
@@ -233,6 +234,7 @@ async def test_storage_connection_ends_the_session_and_the_server_continues(
         process.cancel_scope.cancel()
 
 
+@pytest.mark.thorough
 async def test_a_restart_of_an_external_server_is_noticed(cluster: Cluster, tmp_path: Path) -> None:
     async def may_lack_writes(path: str) -> bool:
         storage = f'[storage]\nengine = "redis"\npath = "{tmp_path}"\n[redis]\naddress = "unix:{path}"'

@@ -59,6 +59,7 @@ def test_last_snapshot_has_no_time_limit_and_its_failure_is_an_error(
     assert "the last snapshot was not written" in node.log_text()
 
 
+@pytest.mark.thorough
 def test_a_node_with_an_old_snapshot_syncs_later_writes_and_deletes(
     make_cluster: MakeCluster, tmp_path: Path
 ) -> None:

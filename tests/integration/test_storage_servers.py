@@ -151,6 +151,7 @@ async def test_a_frozen_server_is_disconnected_but_not_restarted(kind: str, tmp_
     assert not is_alive(pid), "one that stands still is ended, too"
 
 
+@pytest.mark.sampled
 async def test_a_managed_server_does_not_outlive_its_killed_node(kind: str, tmp_path: Path) -> None:
     pid = await a_node_was_killed(kind, tmp_path)
     await wait_dead(pid)

@@ -45,6 +45,7 @@ def test_unused_signals_do_not_stop_a_node(alone: LocalNode) -> None:
     assert alone.is_running
 
 
+@pytest.mark.thorough
 def test_a_sighup_during_the_start_is_not_lost(new_interpreters: None, alone: LocalNode) -> None:
     alone.stop()
     path, edited = alone.directory / "cluster.toml", alone.directory / "edited.toml"
@@ -100,6 +101,7 @@ def test_reload_of_an_invalid_file_changes_nothing_and_is_reported(alone: LocalN
     wait_until(lambda: not has_problem(alone, "reload_failed"), "it is none any more")
 
 
+@pytest.mark.thorough
 def test_start_on_taken_ports_names_their_owner_and_exits(make_cluster: MakeCluster) -> None:
     cluster = make_cluster({"dc1": [1]}, {"timeouts": {"stop": 0}})
     node = cluster["node1"]
@@ -124,6 +126,7 @@ def test_a_node_waits_until_its_predecessor_has_ended(make_cluster: MakeCluster)
     node.wait_ready()
 
 
+@pytest.mark.thorough
 def test_unread_log_does_not_block_the_node(make_cluster: MakeCluster) -> None:
     cluster = make_cluster({"dc1": [1]}, start=False)
     node = cluster["node1"]
@@ -153,6 +156,7 @@ def answers(node: LocalNode) -> bool:
         return False
 
 
+@pytest.mark.thorough
 def test_many_clients_leave_file_descriptors_for_rocksdb(make_cluster: MakeCluster) -> None:
     rocksdb = {"write_buffer": "64kb", "cache": "8mb"}
     cluster = make_cluster({"dc1": [1]}, start=False)

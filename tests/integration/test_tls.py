@@ -85,6 +85,7 @@ def test_our_client_goes_on_with_tls(secure: tuple[LocalCluster, str]) -> None:
         assert connected.get("ours") == b"1"
 
 
+@pytest.mark.thorough
 def test_clients_for_node_js_connect(secure: tuple[LocalCluster, str]) -> None:
     cluster, trusted = secure
     ports = [str(node.tls_port) for node in cluster]
@@ -93,6 +94,7 @@ def test_clients_for_node_js_connect(secure: tuple[LocalCluster, str]) -> None:
     assert [part["error"] for part in told] == [None] * 4, done.stdout
 
 
+@pytest.mark.thorough
 def test_clients_in_java_connect(pytestconfig: pytest.Config, secure: tuple[LocalCluster, str]) -> None:
     cluster, trusted = secure
     said = others.java(pytestconfig, "java/Secure.java", trusted, str(cluster["node1"].tls_port))
@@ -151,6 +153,7 @@ def test_a_node_with_another_authority_stays_outside(make_cluster: MakeCluster) 
     assert cluster["node1"].sees("node2")
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("mistake", ["another secret", "no secret", "another authority"])
 def test_a_node_that_its_peers_refuse_does_not_serve_its_old_data(
     make_cluster: MakeCluster, tmp_path: Path, mistake: str
@@ -189,6 +192,7 @@ def restart(node: LocalNode, cluster: LocalCluster) -> None:
     cluster.start()
 
 
+@pytest.mark.thorough
 def test_a_cluster_changes_to_tls_node_by_node(make_cluster: MakeCluster) -> None:
     cluster = make_cluster(start=False)
     certify(cluster)

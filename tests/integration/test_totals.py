@@ -24,6 +24,7 @@ def cluster() -> Iterator[LocalCluster]:
         yield cluster
 
 
+@pytest.mark.thorough
 def test_node_js_cluster_clients_count_each_key_once(cluster: LocalCluster) -> None:
     done = others.run("node/totals.mjs", "cluster", str(COUNT), *(str(node.port) for node in cluster))
     parts = [json.loads(line) for line in done.stdout.splitlines() if line.startswith('{"part"')]

@@ -54,6 +54,7 @@ class Cache:
             self.hear(self.next())
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("options", [[], ["BCAST", "PREFIX", "key:"]], ids=["keys that were read", "BCAST"])
 def test_client_tracking_invalidates_keys_that_the_clients_node_does_not_hold(
     make_cluster: MakeCluster, options: list[str]
@@ -129,6 +130,7 @@ class Real:
         return True
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("engine", ["rocksdb", "redis"])
 @pytest.mark.parametrize("racks", [[1], [2, 1]], ids=str)
 def test_client_tracking_leaves_no_stale_value_on_any_engine(

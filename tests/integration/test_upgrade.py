@@ -44,6 +44,7 @@ def is_released(node: LocalNode) -> bool:
     return node.info("server")["trio_dynomite_version"] != __version__
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("commit", OLDER)
 def test_rolling_upgrade_through_the_third_release_loses_nothing(
     make_cluster: MakeCluster, commit: str
@@ -66,6 +67,7 @@ def test_rolling_upgrade_through_the_third_release_loses_nothing(
             assert connected.dbsize() == 0
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("restarted", [0, 2], ids="{} restarted with the edit".format)
 def test_rolling_upgrade_finishes_an_edit_and_loses_nothing(
     make_cluster: MakeCluster, tmp_path: Path, restarted: int
@@ -96,6 +98,7 @@ def test_rolling_upgrade_finishes_an_edit_and_loses_nothing(
         assert_kept(writers, node, QUORUM)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(("commit", "engine"), [(FIRST, "memory"), (SECOND, "rocksdb")])
 def test_older_node_is_refused_until_all_are_upgraded_and_no_key_is_lost(
     make_cluster: MakeCluster, tmp_path: Path, commit: str, engine: str
@@ -130,6 +133,7 @@ def test_older_node_is_refused_until_all_are_upgraded_and_no_key_is_lost(
             assert connected.mget([*keys, "meanwhile"]) == [key.encode() for key in [*keys, "meanwhile"]]
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("is_seed_older", [True, False])
 def test_older_seed_or_asking_node_is_refused(tmp_path: Path, is_seed_older: bool) -> None:
     with SeededNodes(tmp_path) as seeded:
@@ -144,6 +148,7 @@ def test_older_seed_or_asking_node_is_refused(tmp_path: Path, is_seed_older: boo
         assert "peer.up" not in first.log_text() + second.log_text()
 
 
+@pytest.mark.thorough
 def test_seeds_of_the_third_release_and_of_this_one_answer_each_other(tmp_path: Path) -> None:
     with SeededNodes(tmp_path) as seeded:
         first, second, third = (seeded.lay_out(f"node{number}", f"rack{number}") for number in (1, 2, 3))
@@ -188,6 +193,7 @@ def test_data_of_later_releases_opens_whole(
     assert node.info("dynomite")["data_id"] == before["data_id"]
 
 
+@pytest.mark.sampled(LATEST)
 @pytest.mark.parametrize("commit", [THIRD, LATEST])
 def test_pipelines_go_through_nodes_of_both_versions(make_cluster: MakeCluster, commit: str) -> None:
     cluster = make_cluster(start=False)
@@ -216,6 +222,7 @@ def test_pipelines_go_through_nodes_of_both_versions(make_cluster: MakeCluster, 
         assert scanned(clients) >= {key.encode() for key in keys}
 
 
+@pytest.mark.thorough
 def test_homes_wait_for_the_upgrade_and_the_strongest_level_keeps_working(make_cluster: MakeCluster) -> None:
     cluster = make_cluster({"dc1": [1, 1], "dc2": [1, 1]}, {"admin": {"open_changes": True}}, start=False)
     for name in ("node1", "node2"):
@@ -243,6 +250,7 @@ def scanned(clients: list[Any]) -> set[bytes]:
     raise AssertionError("the scan does not end")
 
 
+@pytest.mark.thorough
 def test_one_rolling_restart_upgrades_nodes_and_enables_secret_and_tls(make_cluster: MakeCluster) -> None:
     """Each gets the new version, the secret and TLS with its restart; nobody refuses the released ones."""
     cluster = make_cluster(start=False)

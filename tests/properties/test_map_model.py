@@ -383,6 +383,7 @@ CASES += [("stay", "loss absence"), ("forget with an heir", "loss"), ("forget a 
 CASES += [("replace two", "")] if SIZE > 2 else []
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("scenario", "faults"), CASES)
 def test_a_move_keeps_all_writes_and_ends(scenario: str, faults: str) -> None:
     states = Model(scenario, faults).explore()

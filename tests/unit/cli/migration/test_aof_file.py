@@ -110,6 +110,7 @@ def test_libraries_and_weights_of_the_snapshot_count(tmp_path: Path) -> None:
     assert values[b"sorted"] == [b"b", b"a"]
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("rewritten", ["no", "as commands", "as a snapshot"])
 def test_streams_of_redis_8_are_read(rewritten: str, tmp_path: Path) -> None:
     preamble = "yes" if rewritten == "as a snapshot" else "no"
@@ -145,6 +146,7 @@ def test_streams_of_redis_8_are_read(rewritten: str, tmp_path: Path) -> None:
     assert [item.key for item in items if isinstance(item, Unreadable)] == [b"array"] * (preamble == "yes")
 
 
+@pytest.mark.thorough
 def test_options_of_redis_8_are_read_in_any_order(tmp_path: Path) -> None:
     lines = [
         "HSETEX FIELDS FIELDS 3 a EX FIELDS 2 c 3 EX 1000",
