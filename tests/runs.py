@@ -71,6 +71,7 @@ _SANITIZED = (
     "tests/unit/storage/test_rocksdb_stored.py",
 ) * _CAN_SANITIZE
 """These tests run with a native core that gcc's sanitizers watch, and only so."""
+_QUICK_ONES = "not slow and not thorough"
 _CHAOS = "tests/integration/test_chaos.py"
 
 RUFF = Part("ruff", program=("ruff", "check", "."))
@@ -111,7 +112,7 @@ CHAOS = Part("chaos", [_CHAOS], workers=1, niceness=0)
 QUICK = Part(
     "quick",
     [
-        *("-m", "not slow and not thorough"),
+        *("-m", _QUICK_ONES),
         "tests/sim/test_storms.py::test_every_promise_is_kept_in_short_storms",
         *("tests/sim/test_random_stories.py", "tests/unit"),
     ],
@@ -125,7 +126,8 @@ PARTS = (RUFF, MYPY, SANITIZED, SIMULATIONS, WITHOUT_CORE, INTEGRATION, OTHERS, 
 
 def shortened(part: Part) -> Part:
     """The part as the short run has it."""
-    return evolve(part, tests=["-m", "not thorough", *part.tests], sizes=SHORTER, installs=needs.SMALL_ONLY)
+    marks = _QUICK_ONES if part is WITHOUT_CORE else "not thorough"
+    return evolve(part, tests=["-m", marks, *part.tests], sizes=SHORTER, installs=needs.SMALL_ONLY)
 
 
 def failed_parts(entries: Iterable[Entry]) -> list[Part]:
@@ -205,7 +207,8 @@ def left_out(entries: Sequence[Entry]) -> list[str]:
     return [
         "--- Left out, and run by ./test all:",
         f"{len(tests)} tests with the mark thorough: {', '.join(counts)}",
-        f"among them, all that need {', '.join(needs.LARGE)}",
+        f"among these, all that need {', '.join(needs.LARGE)}",
+        "the tests with the mark slow, without the native core",
         f"longer searches than {' '.join(f'{name}={size}' for name, size in SHORTER.items())}",
     ]
 

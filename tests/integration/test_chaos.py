@@ -37,6 +37,7 @@ def test_six_nodes_keep_their_consistency_guarantees_under_all_faults() -> None:
     torment(SECONDS, "--released", str(code_of(LATEST)))
 
 
+@pytest.mark.thorough
 @pytest.mark.ends_within(SECONDS + AROUND_S + 10)
 def test_six_nodes_survive_faults_on_an_overloaded_machine() -> None:
     torment(max(SECONDS - 4, 8), "--relay", "--hogs", str(LOAD))

@@ -12,6 +12,7 @@ def test_an_added_node_copies_from_a_node_that_starts_with_it() -> None:
     check("wait 1; kill; edit a1 a2; start; expect-ready a2; end", nodes="a1")
 
 
+@pytest.mark.thorough
 def test_an_added_node_waits_for_a_node_that_runs_with_the_old_file() -> None:
     check(
         f"""
@@ -31,6 +32,7 @@ def test_an_added_node_waits_for_a_stopped_node_that_it_has_never_met(restart: s
     )
 
 
+@pytest.mark.thorough
 def test_an_added_node_waits_if_only_a_node_of_another_rack_shows_that_the_cluster_is_older() -> None:
     story = check(f"wait 2; kill; start a1; edit {SIX}; start a2 b2 c2; wait 5; end")
 
@@ -138,6 +140,7 @@ def test_write_of_unknown_outcome_is_not_rolled_back_with_one_that_another_repli
     """)
 
 
+@pytest.mark.thorough
 def test_a_node_with_seeds_waits_for_the_stopped_owner_of_its_token() -> None:
     check(
         """

@@ -288,7 +288,7 @@ def publish_everywhere(cluster: SimCluster, text: str, job: str) -> list[Any]:
     return replies
 
 
-@pytest.mark.sampled
+@pytest.mark.thorough
 @pytest.mark.parametrize("text", [WRITE_AND_PUBLISH, CROSS_SHARD, TWO_CROSS_SHARD])
 def test_a_message_waits_for_other_datacenters_at_the_highest_level(text: str) -> None:
     cluster = SimCluster.started("a1 b1 c1 x1 x2 y1 y2")
@@ -303,6 +303,7 @@ def test_a_message_waits_for_other_datacenters_at_the_highest_level(text: str) -
     assert found == [[1]] * 4
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("text", [WRITE_AND_PUBLISH, CROSS_SHARD])
 def test_a_message_is_dropped_if_another_datacenter_does_not_answer(text: str) -> None:
     cluster = SimCluster.started("a1 b1 c1 x1 y1")
@@ -415,6 +416,7 @@ def test_a_transaction_in_steps_announces_no_failed_write(
     assert failures(cluster)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("first", ["PING", "CLIENT SETNAME a"])
 def test_a_message_behind_writes_that_get_unknown_together_is_refused(
     cluster: SimCluster, first: str

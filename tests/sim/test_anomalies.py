@@ -42,7 +42,7 @@ def test_a_tombstone_in_a_hint_does_not_come_back_over_a_newer_value() -> None:
     assert copies(cluster, f"MGET {' '.join(KEYS)}") == [["new"] * len(KEYS)] * 3
 
 
-@pytest.mark.sampled
+@pytest.mark.thorough
 @pytest.mark.parametrize("ahead_s", [0, -8, -60])
 def test_writes_of_a_wiped_node_win_over_older_values(ahead_s: float) -> None:
     cluster, asked = SimCluster.started(), "a1"

@@ -50,6 +50,7 @@ def detail(cluster, node, kind):
     return " ".join([one["detail"] for one in cluster.status(node)["problems"] if one["kind"] == kind])
 
 
+@pytest.mark.thorough
 def test_a_backup_from_before_the_first_map_accepts_a_node_that_has_joined_its_rack():
     check(
         "backup old; add a2; settle; wait 3; kill; restore old a1; start; wait 8; expect-ready a2",
@@ -58,6 +59,7 @@ def test_a_backup_from_before_the_first_map_accepts_a_node_that_has_joined_its_r
     )
 
 
+@pytest.mark.thorough
 def test_keys_of_one_previous_owner_do_not_mark_the_range_of_another_as_complete():
     check(
         f"""
@@ -69,6 +71,7 @@ def test_keys_of_one_previous_owner_do_not_mark_the_range_of_another_as_complete
     )
 
 
+@pytest.mark.thorough
 def test_keys_of_a_second_move_do_not_mark_the_range_of_the_first_as_complete():
     check(
         f"""
@@ -93,6 +96,7 @@ def test_a_wiped_replica_does_not_end_the_wait_of_a_restored_one():
     )
 
 
+@pytest.mark.thorough
 def test_a_copy_of_a_stopped_node_from_before_a_move_is_noticed():
     cluster = SimCluster.started("a1 a2", seeds="a1", storage="snapshots")
     settle(cluster)
@@ -129,7 +133,7 @@ def test_a_backup_from_the_middle_of_a_copy_does_not_pass_for_the_whole_range():
     assert BEFORE_MOVE in cluster.why_not_ready("a2")
 
 
-@pytest.mark.sampled
+@pytest.mark.thorough
 @pytest.mark.parametrize("runs_alone", [1, 2])
 def test_a_backup_that_serves_before_it_hears_of_a_move_reads_no_moved_key_as_absent(runs_alone):
     cluster = with_keys("a1 a2", {"nodes.a2.joins": True})
@@ -223,6 +227,7 @@ def lacking_a_moved_range():
     return cluster
 
 
+@pytest.mark.thorough
 def test_a_node_that_lacks_a_moved_range_is_no_source_for_its_removal():
     cluster = lacking_a_moved_range()
     assert cluster.problems("a1")["keys_unavailable"] == "Clients get NOREPLICAS"

@@ -7,7 +7,7 @@ from trio_dynomite.testing.sim_cluster import SimCluster
 NO_REPAIR = {"repair.interval": 0.0}
 
 
-@pytest.mark.sampled("disk")
+@pytest.mark.thorough
 @pytest.mark.parametrize("storage", ["memory", "disk", "redis"])
 def test_a_write_that_is_still_on_its_way_from_another_datacenter_is_fetched(storage):
     cluster = SimCluster.started("a1 b1 c1 x1 y1 z1", storage=storage, settings=NO_REPAIR)

@@ -16,6 +16,7 @@ def test_full_stop_in_memory_is_a_loss_unless_the_documented_limits_apply():
     check("kill", storage="memory", has_limits=True)
 
 
+@pytest.mark.thorough
 def test_cluster_that_waits_for_an_operator_is_stuck():
     with pytest.raises(BrokenPromiseError, match=r"^stuck: a1 takes part in a move"):
         check("kill; edit a1", nodes="a1 a2")
@@ -28,6 +29,7 @@ def test_failing_story_shrinks_to_the_step_that_loses_the_keys():
     assert shrink(story, play(story).kind).steps == ("kill",)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("steps", "words"),
     [
@@ -70,6 +72,7 @@ def test_command_can_have_quoted_words():
     ]
 
 
+@pytest.mark.thorough
 def test_errors_and_stalls_are_recorded_for_the_fault_that_caused_them():
     outcome = check("load 0.05; wait 0.5; pause a1; wait 2.5; end")
 
@@ -87,6 +90,7 @@ def test_each_of_several_problems_of_one_kind_can_be_expected():
     check("kill a1 b1; wait 3; expect-problem c1 node_down a1; expect-problem c1 node_down b1; end")
 
 
+@pytest.mark.thorough
 def test_backup_of_another_datacenter_may_bring_lost_writes_back():
     steps = "backup old; write a1; settle; backup new; stop; restore old; settle; stop x1; restore new x1"
 

@@ -46,6 +46,7 @@ def test_a_write_runs_only_before_its_deadline(
         assert (isinstance(replies[-1], ErrorReply), client.ask(f"EXISTS {key}")) == (not runs, runs), write
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("pause_s", "runs"), [(0.4, True), (1.1, False)])
 def test_a_forwarded_flush_or_blocking_command_runs_only_before_its_deadline(
     cluster: SimCluster, pause_s: float, runs: bool

@@ -37,6 +37,7 @@ def lead_ms(cluster: SimCluster, node: str) -> int:
     return int(info["master_repl_offset"]) - int(info["server_time_usec"]) // 1000
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("jump_s", [HOUR_S, -HOUR_S, 3])
 def test_a_node_whose_clock_jumps_is_no_primary_until_the_clock_is_corrected(jump_s: int) -> None:
     cluster = with_strict_clocks()
@@ -112,6 +113,7 @@ def test_timestamps_do_not_jump_further_than_a_clock_that_jumps_within_the_allow
     assert abs(lead_ms(cluster, "a1")) < 100
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("restarts", [False, True])
 def test_a_clock_that_is_fast_for_a_while_expires_no_keys(restarts: bool) -> None:
     """An expired record has the digest of a living one, so no repair would bring it back."""

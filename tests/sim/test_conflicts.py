@@ -70,6 +70,7 @@ def test_conflicts_are_counted_and_other_concurrent_writes_are_not(is_cut: bool)
     assert "'key': 'k'" in cluster.logged("write.discarded")[0]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("expires_twice", [False, True])
 @pytest.mark.parametrize(("count", "read"), [("INCR k", "GET k"), ("HINCRBY k f 1", "HGET k f")])
 def test_increments_after_an_expiry_add_up_or_are_a_conflict(
@@ -195,6 +196,7 @@ def test_a_list_that_is_discarded_after_its_writer_has_restarted_is_reported(sec
     assert is_reported(cluster) == is_lost == (story != "synced between")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("does_c1_stay", [True, False])
 def test_crashes_in_turn_are_a_conflict_only_without_a_replica_that_stays(does_c1_stay: bool) -> None:
     cluster = SimCluster.started(storage="disk")

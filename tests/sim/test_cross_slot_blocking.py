@@ -13,6 +13,7 @@ SIX = "a1 a2 b1 b2 c1 c2"
 TXN_COORDINATOR = "b1"
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("push", "take"),
     [
@@ -38,6 +39,7 @@ def test_blocking_command_with_a_short_timeout_tries_its_key_after_an_unlock_or_
     assert client.ask("DEL almond", take) is None
 
 
+@pytest.mark.thorough
 def test_blocking_commands_skip_keys_that_a_transaction_cannot_unlock() -> None:
     cluster = SimCluster.started(SIX)
     # The transaction coordinator keeps its commit log on these nodes.
@@ -69,6 +71,7 @@ def test_blocking_command_without_replicas_fails_without_waiting_for_each_locked
     assert replies[0].startswith("NOREPLICAS")
 
 
+@pytest.mark.thorough
 def test_blocked_moves_are_served_in_their_order() -> None:
     cluster = SimCluster.started(SIX)
     waiting = []
@@ -91,6 +94,7 @@ def test_blocked_moves_are_served_in_their_order() -> None:
     assert client.ask("SET cocoa text", "BLMOVE beet cocoa LEFT LEFT 0").startswith("WRONGTYPE")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("database", [0, 1])
 def test_blocked_move_fails_for_the_type_of_its_destination_but_not_of_its_source(database: int) -> None:
     cluster = SimCluster.started()
@@ -132,6 +136,7 @@ FIRST = [("MSETNX almond 1 beet 1", True), ("BLPOP almond beet 0", False), ("WAI
 """Requests, and whether what follows them still runs."""
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("is_one_piece", [True, False])
 @pytest.mark.parametrize(("first", "runs"), FIRST)
 def test_commands_run_after_their_client_has_left_unless_it_is_blocked(

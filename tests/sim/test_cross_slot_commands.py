@@ -17,6 +17,7 @@ BOTH = ("MULTI", "INCR almond", "INCR beet", "EXEC")
 TRANSFER = ["EVAL", "redis.call('DECR', KEYS[1]) return redis.call('INCR', ARGV[1])", "1", "almond", "beet"]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("nodes", "primaries"), [("a1 b1 c1", "a1 c1 b1"), (SIX, "b1 b2 a1"), ("a1 a2 a3", "a1 a3 a2")]
 )
@@ -30,7 +31,7 @@ def test_example_keys_have_three_primaries_and_the_last_coordinates_transactions
     assert cluster.info(primaries.split()[-1])["keys_borrowed"] == "2"
 
 
-@pytest.mark.sampled("disk")
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("nodes", "storage", "has_core", "level"),
     [
@@ -76,6 +77,7 @@ def test_watch_sees_writes_at_the_primary_and_at_the_transaction_coordinator() -
     assert client.ask("WATCH almond beet", *BOTH) == [4, 3]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("then", ["PING", "WATCH cocoa", "WATCH almond", "UNWATCH"])
 def test_failed_watch_aborts_the_transaction_until_it_is_repeated(then: str) -> None:
     cluster = SimCluster.started()
@@ -150,6 +152,7 @@ def test_cached_key_is_invalidated_before_the_transaction_is_answered() -> None:
         cluster.wait_until(lambda: not cluster.total("keys_on_loan"))
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("nodes", ["a1 b1 c1", "a1 a2 a3"])
 @pytest.mark.parametrize(
     ("write", "read"), [("RPUSH almond", "LLEN almond"), ("SADD almond", "SCARD almond")]

@@ -55,6 +55,7 @@ def test_unlock_requests_starve_no_transaction_in_a_slow_network() -> None:
     assert not [reply for reply in replies if isinstance(reply, ErrorReply)]
 
 
+@pytest.mark.thorough
 def test_hot_keys_starve_no_request() -> None:
     cluster = SimCluster.started()
     kinds: list[Any] = [
@@ -73,6 +74,7 @@ def test_hot_keys_starve_no_request() -> None:
     assert not [reply for got in replies for reply in got if isinstance(reply, ErrorReply)]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("storage", "has_core"), [("redis", True), ("memory", False), ("memory", True)])
 def test_pipeline_waits_behind_its_write_to_a_locked_key(storage: Any, has_core: bool) -> None:
     cluster, seen = SimCluster.started(storage=storage, has_core=has_core), list[Any]()

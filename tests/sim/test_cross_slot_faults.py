@@ -70,6 +70,7 @@ def test_the_last_rack_runs_transactions_only_if_it_is_one_of_two(
     assert reply == [2, 2] if works else reply.startswith("NOREPLICAS")
 
 
+@pytest.mark.thorough
 def test_transaction_of_a_minority_of_five_racks_is_whole_or_absent() -> None:
     cluster = SimCluster.started("a1 b1 c1 d1 e1")
     order = cluster.replicas("a1", "{t}")

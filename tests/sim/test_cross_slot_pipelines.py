@@ -165,6 +165,7 @@ def test_scripts_share_their_rounds_again_after_the_transaction_coordinator_has_
     assert survived + behind == list(range(2, 53))
 
 
+@pytest.mark.thorough
 def test_a_backlog_that_advances_fails_no_request() -> None:
     cluster = with_slow_links()
     cluster.ask("a1", *[f"SET link{number} link{number + 1}" for number in range(80)], "SET beet link0")

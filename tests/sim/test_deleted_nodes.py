@@ -16,6 +16,7 @@ def test_the_range_of_a_deleted_node_is_copied_from_another_rack() -> None:
     check("kill; edit a1 b1 b2; start; expect-ready a1", nodes=FOUR)
 
 
+@pytest.mark.thorough
 def test_nodes_in_memory_drop_a_node_one_restart_after_the_other() -> None:
     check(
         """
@@ -62,6 +63,7 @@ def test_a_node_that_has_left_forwards_requests_also_after_the_others_restart(st
     assert cluster.problems("b1") == {"nodes_left": "a2 has left, and can be stopped"}
 
 
+@pytest.mark.thorough
 def test_a_new_name_for_one_of_two_replicas_copies_from_the_other() -> None:
     check("wait 2; kill; edit a1 a3 b1; start; wait 5; expect-ready a3; end", nodes="a1 a2 b1")
 
@@ -81,7 +83,7 @@ def test_deleted_nodes_that_still_run_hand_their_keys_over(listed: str, storage:
     story.then(f"settle; expect-members a1 {listed}")
 
 
-@pytest.mark.sampled("disk")
+@pytest.mark.thorough
 @pytest.mark.parametrize("storage", ["memory", "disk"])
 def test_restarts_in_turn_without_all_replicas_of_a_range_need_an_accepted_loss(storage: str) -> None:
     """In memory, each node learns the ring from the other."""
@@ -107,6 +109,7 @@ def test_a_wiped_node_learns_of_deleted_replicas_and_remembers_them() -> None:
     )
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("nodes", "listed"), [("a1 b1", "b1"), ("a1 b1 c1 d1", "c1 d1")])
 def test_deleted_voters_that_have_no_writes_of_their_own_need_no_accepted_loss(
     nodes: str, listed: str
@@ -126,6 +129,7 @@ def test_one_wrong_file_deletes_no_node() -> None:
     assert "rebalance" not in str(story.stage.cluster.status("b1")["problems"])
 
 
+@pytest.mark.thorough
 def test_a_node_with_the_new_list_does_not_wait_for_unknown_writes_of_the_previous_ring() -> None:
     steps = "kill a2; edit a1 b1 c1; restart a1; wait 5; isolate b1; end"
     story = check(steps, nodes="a1 a2 b1 c1", storage="memory")
@@ -135,6 +139,7 @@ def test_a_node_with_the_new_list_does_not_wait_for_unknown_writes_of_the_previo
     story.then("wait 1; heal; restart b1; wait 5; expect-info b1 state NORMAL")
 
 
+@pytest.mark.thorough
 def test_a_replica_that_may_lack_quorum_writes_waits_for_the_deleted_majority() -> None:
     check("""
         kill a1; wait 1; write b1 string; kill; set consistency.write DC_QUORUM
@@ -144,6 +149,7 @@ def test_a_replica_that_may_lack_quorum_writes_waits_for_the_deleted_majority() 
     """)
 
 
+@pytest.mark.thorough
 def test_a_replica_that_serves_without_the_deleted_majority_reports_it_and_keeps_its_tombstones() -> None:
     check(
         f"""
@@ -182,7 +188,7 @@ def test_no_collection_of_tombstones_drops_the_writes_of_the_deleted_majority(co
     story.then(f"wait 6; kill; edit a1 b1 c1 {'d1' * has_rack}; start; wait 8; read a1")
 
 
-@pytest.mark.sampled
+@pytest.mark.thorough
 @pytest.mark.parametrize("begins_alone", [False, True])
 def test_added_replica_does_not_end_the_wait_for_a_deleted_majority(begins_alone: bool) -> None:
     alone = "start d1; wait 5; expect-info d1 state NORMAL; start a1; wait 5"
@@ -219,6 +225,7 @@ def test_a_backup_from_before_most_replicas_were_replaced_is_served() -> None:
     )
 
 
+@pytest.mark.thorough
 def test_a_replica_that_lost_writes_copies_all_its_slots_from_a_node_with_the_former_list() -> None:
     """The keys of a2 wait for b1."""
     story = check("wait 2; backup old a1; kill c1; wait 2; end", nodes="a1 a2 b1 c1")
@@ -230,6 +237,7 @@ def test_a_replica_that_lost_writes_copies_all_its_slots_from_a_node_with_the_fo
     assert {"v", None}.intersection(cluster.ask_each("a1", [f"GET {key}" for key in keys])) == {"v"}
 
 
+@pytest.mark.thorough
 def test_a_deleted_datacenter_does_not_count_for_the_previous_ring() -> None:
     check("kill; edit a1 b1 c1; start a1 b1; wait 5; read a1; end", nodes="a1 b1 c1 x1 y1")
 
@@ -296,7 +304,7 @@ def test_a_restarted_node_keeps_a_deleted_one_that_still_runs() -> None:
     assert set(cluster.ask_each("a2", [f"SET {key} v" for key in range(20)])) == {"OK"}
 
 
-@pytest.mark.sampled
+@pytest.mark.thorough
 @pytest.mark.parametrize("seed", range(4))
 def test_a_dead_node_of_two_racks_leaves_after_all_were_killed_under_load(seed: int) -> None:
     check("load; wait 0.5; kill; edit a1 b1 b2; start; expect-ready a1", nodes=FOUR, seed=seed)

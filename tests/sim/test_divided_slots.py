@@ -54,7 +54,7 @@ def assert_only_deleted(cluster: SimCluster, *deleted: str) -> None:
             assert cluster.ask_each(name, [f"GET {key}" for key in LOW + HIGH], level) == expected, name
 
 
-@pytest.mark.sampled
+@pytest.mark.thorough
 @pytest.mark.parametrize("nodes", ["a1 a2", SIX, FOUR])
 def test_restarts_lose_no_key_of_a_divided_slot_and_bring_none_back(nodes: str) -> None:
     cluster = filled(nodes)
@@ -116,7 +116,7 @@ def test_a_backup_from_before_its_partners_swapped_their_parts_brings_no_key_bac
     assert_only_deleted(cluster, LOW[0])
 
 
-@pytest.mark.sampled
+@pytest.mark.thorough
 @pytest.mark.parametrize("deleted", [(LOW[0], HIGH[0]), (HIGH[0], LOW[0])])
 @pytest.mark.parametrize("restarts", ["a1 a2 a3", "a3,a1,a2"])
 def test_an_added_node_gets_both_parts_of_a_slot(deleted: tuple[str, ...], restarts: str) -> None:
@@ -166,6 +166,7 @@ def test_the_only_replica_of_a_part_takes_no_old_copies_when_it_restarts_empty()
     assert_only_deleted(cluster, *LOW)
 
 
+@pytest.mark.thorough
 def test_script_lists_a_hash_tag_while_its_node_has_the_copy_of_a_lock_in_the_other_part() -> None:
     """A sync brings such a copy, and only anti-entropy its end."""
     settings = {"cluster.partitioner": "murmur", **tokens(SIX, TOKEN)}

@@ -67,6 +67,7 @@ def test_a_drain_waits_for_a_starting_peer_if_no_other_has_the_data():
     assert cluster.stored_keys("b1") == set(KEYS)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("nodes", ["a1", "a1 b1 c1"])
 def test_a_drain_leaves_the_new_owner_of_its_slots_with_their_keys(nodes):
     cluster = with_keys(nodes, seeds="a1", settings={f"nodes.{one}.tokens": (63,) for one in nodes.split()})

@@ -27,6 +27,7 @@ def test_a_node_that_has_its_data_serves_without_an_answer() -> None:
     check(f"kill b1; isolate b1; start b1; wait {LONG_S}; expect-ready b1; end", nodes="a1 b1")
 
 
+@pytest.mark.thorough
 def test_empty_node_serves_once_one_peer_with_all_keys_has_answered() -> None:
     check(
         f"kill b1; cut b1 c1; cut b1 d1; cut b1 e1; start b1; wait {LONG_S}; expect-keys b1 all; end",
@@ -57,6 +58,7 @@ def test_two_empty_nodes_wait_for_the_replica_that_hangs(end: str, keys: str, do
     )
 
 
+@pytest.mark.thorough
 def test_a_replica_that_restarts_in_memory_does_not_wait_for_a_stopped_first_node() -> None:
     check(
         """
@@ -69,6 +71,7 @@ def test_a_replica_that_restarts_in_memory_does_not_wait_for_a_stopped_first_nod
     )
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("storage", ["memory", "disk"])
 def test_a_node_that_all_peers_refuse_does_not_serve(storage: str) -> None:
     steps = f"wait 1; set cluster.name typo c1; restart c1; wait {LONG_S}; expect-waiting c1 refused by; end"
@@ -135,6 +138,7 @@ def test_a_drained_node_that_has_begun_empty_gives_its_writes_and_copies_when_it
     story.then("expect-ready a1")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("restart", ["", "restart a1; wait 5"])
 def test_an_empty_node_waits_for_a_replica_that_has_crashed_before_it_was_read(restart: str) -> None:
     story = wiped_and_alone().then("start b1")
@@ -147,7 +151,7 @@ def test_an_empty_node_waits_for_a_replica_that_has_crashed_before_it_was_read(r
     story.then(f"kill b1; wait 5; {restart}; expect-waiting a1 {SILENT} (b1, c1); start c1; expect-ready a1")
 
 
-@pytest.mark.sampled
+@pytest.mark.thorough
 @pytest.mark.parametrize(("first", "second"), [("a1", "a2"), ("a2", "a1")])
 def test_a_wiped_node_waits_for_its_replica_once_a_node_of_another_range_remembers_it(
     first: str, second: str
@@ -174,6 +178,7 @@ def test_a_wiped_node_that_is_its_own_only_seed_copies_when_its_cluster_calls() 
     story.then("expect-waiting a1; expect-ready a1")
 
 
+@pytest.mark.thorough
 def test_two_nodes_with_emptied_servers_wait_for_the_third_also_after_a_restart() -> None:
     check(
         f"""
@@ -196,6 +201,7 @@ def test_two_nodes_with_damaged_snapshots_wait_for_the_third_and_rejoin_its_clus
     assert cluster_id.strip("0")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("way", "keys"), [("start b1", "all"), ("accept-loss a1; wait 4", "none"), ("lose b1 c1; start", "none")]
 )

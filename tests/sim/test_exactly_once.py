@@ -15,6 +15,7 @@ def six_nodes(**options):
     return cluster, key, client
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("has_core", [True, False])
 def test_a_write_that_a_replica_has_gets_its_recorded_reply(has_core):
     cluster, key, client = six_nodes(has_core=has_core)
@@ -53,6 +54,7 @@ def test_a_write_that_a_paused_primary_reads_late_does_not_run_there():
     assert client.ask(f"INCR {key}") == 2
 
 
+@pytest.mark.thorough
 def test_a_write_that_the_network_delays_does_not_run_after_its_second_attempt():
     cluster, key, client = six_nodes()
     cluster.delay("b2", "a1", 3.0, is_one_way=True)
@@ -63,6 +65,7 @@ def test_a_write_that_the_network_delays_does_not_run_after_its_second_attempt()
     assert cluster.ask("a1", f"GET {key}") == "1"
 
 
+@pytest.mark.thorough
 def test_the_reply_is_unknown_if_the_only_record_is_lost_in_a_restart():
     cluster, key, client = six_nodes(storage="disk")
     cluster.cut("a1", "b2 b1", is_one_way=True)
@@ -94,7 +97,7 @@ def test_a_primary_that_is_back_before_it_was_replaced_has_stored_its_replies(ha
     assert cluster.logged("doubt.kept", "a1")
 
 
-@pytest.mark.sampled
+@pytest.mark.thorough
 @pytest.mark.parametrize("has_core", [True, False])
 def test_only_the_attempt_that_counts_has_events(has_core):
     cluster, key, client = six_nodes(has_core=has_core)
@@ -113,6 +116,7 @@ def test_only_the_attempt_that_counts_has_events(has_core):
     assert [message[2] for message in subscriber.pushed[1:]] == ["new", "incrby"]
 
 
+@pytest.mark.thorough
 def test_a_write_at_dc_one_is_not_repeated():
     cluster, key, _ = six_nodes()
     cluster.pause("a1")

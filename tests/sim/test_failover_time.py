@@ -40,7 +40,7 @@ def test_all_nodes_have_a_new_primary_half_a_second_after_down_after(
     assert sorted(replies) == [[count] for count in range(2, 11)]
 
 
-@pytest.mark.sampled
+@pytest.mark.thorough
 @pytest.mark.parametrize("seed", SEEDS)
 def test_short_pause_makes_a_sleeping_peer_down_nowhere(seed: int) -> None:
     cluster, _ = six_nodes(seed)

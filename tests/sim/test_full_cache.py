@@ -58,6 +58,7 @@ def test_evicted_keys_leave_nothing_behind(nodes: str) -> None:
     assert cluster.total("evicted_keys") > 800
 
 
+@pytest.mark.thorough
 def test_emptied_collections_do_not_stay_until_they_expire() -> None:
     cluster = cache("a1 b1 c1", "allkeys-lru")
     cluster.kill("c1")
@@ -81,6 +82,7 @@ def test_a_key_in_constant_transactions_with_another_primary_loses_its_tombstone
     assert cluster.differences() == []
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("has_core", [True, False])
 def test_large_values_can_be_evicted_as_soon_as_their_transaction_ends(has_core: bool) -> None:
     cluster = cache("a1 b1 c1", "volatile-ttl", has_core=has_core)
@@ -120,6 +122,7 @@ def test_a_primary_without_keys_that_expire_lets_the_others_evict() -> None:
     assert max(used(cluster)) < 1.3 * LIMIT
 
 
+@pytest.mark.thorough
 def test_noeviction_collects_early_and_waits_for_a_down_replica_without_refusing() -> None:
     cluster = cache("a1 b1 c1", "noeviction")
     assert churn(cluster, "a1", *SET_AND_DELETE) < FEW
@@ -159,6 +162,7 @@ def test_replica_that_missed_an_early_tombstone_collection_brings_no_deleted_key
     assert churn(cluster, "c1", FILL) < FEW
 
 
+@pytest.mark.thorough
 def test_a_stopped_node_with_another_list_of_nodes_is_left_out_of_collections() -> None:
     cluster = cache("a1 b1 c1", "volatile-lru")
     cluster.ask("a1", *WRITES)
@@ -197,6 +201,7 @@ def test_no_key_returns_when_both_sides_of_a_cut_have_collected(deleter: str) ->
     assert_deleted(cluster)
 
 
+@pytest.mark.thorough
 def test_a_minority_whose_keys_only_expire_evicts_no_quorum_write() -> None:
     cluster = cache("a1 b1 c1", "allkeys-lru")
     cluster.ask("a1", *[f"SET {{t}}{number} v PX 6000" for number in range(200)])
@@ -214,6 +219,7 @@ def test_a_minority_whose_keys_only_expire_evicts_no_quorum_write() -> None:
     assert stat(cluster, "c1", "tombstones") == 0
 
 
+@pytest.mark.thorough
 def test_a_minority_that_collects_alone_leaves_no_part_of_a_collection() -> None:
     cluster = cache("a1 b1 c1", "allkeys-lru", NO_HINTS)  # a flood of hints could make the majority collect
     cluster.ask("a1", "HSET {t}old first 1")

@@ -36,7 +36,7 @@ def on_servers(nodes="a1 b1 c1", seeds="a1 b1", storage="synced-redis"):
     return cluster
 
 
-@pytest.mark.sampled
+@pytest.mark.thorough
 @pytest.mark.parametrize(("first", "second"), list(permutations(["a1", "b1", "c1"], 2)))
 def test_the_first_node_after_a_full_stop_is_no_quorum_and_two_are(first, second):
     check(
@@ -79,6 +79,7 @@ def test_a_node_that_collects_tombstones_alone_deletes_no_keys_of_stopped_nodes(
     assert not outcome.stage.cluster.logged("sync.dropped")
 
 
+@pytest.mark.thorough
 def test_a_forgotten_node_stays_forgotten_after_a_full_stop():
     check(
         "kill c1; wait 3; forget c1; wait 1; kill; start b1; wait 1; expect-members b1 a1 b1",
@@ -221,7 +222,7 @@ def test_a_killed_node_serves_no_moved_slots_from_a_dump_of_its_last_run():
     assert cluster.ask("a1", f"GET {moved}", level="DC_ONE") == "sent"
 
 
-@pytest.mark.sampled
+@pytest.mark.thorough
 @pytest.mark.parametrize("was_killed", [False, True])
 def test_a_stop_during_the_start_leaves_the_files_as_complete_as_they_were(was_killed):
     cluster = on_servers(storage="redis")

@@ -85,6 +85,7 @@ def test_replicas_with_room_take_over_from_those_above_their_limits(policy: str,
     assert (primaries(cluster), outcomes(cluster)) == ({"a1", "b1", "c1"}, {"OK"})
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("policy", ["noeviction", "volatile-lru"])
 def test_primaries_stay_if_all_replicas_are_above_their_limits(policy: str) -> None:
     cluster, seen = SimCluster.started(), set()
@@ -117,6 +118,7 @@ def test_primary_at_maxmemory_is_replaced_although_pops_keep_it_just_below_the_l
     assert not any(refused[100:])
 
 
+@pytest.mark.thorough
 def test_former_primary_at_maxmemory_evicts_once_its_policy_allows_that() -> None:
     cluster = SimCluster.started()
     limit_memory(cluster, "a1", 20_000, "noeviction")
@@ -152,6 +154,7 @@ def test_a_transaction_that_only_reads_needs_no_room(state: str, level: str) -> 
         assert cluster.ask(name, "MULTI", "GET k", "STRLEN k", "EXEC", level=level) == [None, 0]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("state", "outcome"), [("failing", "MISCONF"), ("below reserve", "OK")])
 def test_a_flush_is_refused_only_if_it_cannot_be_stored(state: str, outcome: str) -> None:
     assert cluster_with(state, ALL).ask("a1", "FLUSHALL", level="DC_ONE").split()[0] == outcome
@@ -179,6 +182,7 @@ def test_writes_of_unknown_outcome_that_full_replicas_cannot_commit_stop_no_writ
     assert cluster.ask("a1", "SET {q}other v", level="DC_ONE") == "OK"
 
 
+@pytest.mark.thorough
 def test_a_node_that_cannot_write_counts_for_no_quorum_until_a_third_replica_is_back() -> None:
     cluster, replies = cluster_with("failing", "a1"), []
     cluster.kill("c1")
@@ -265,6 +269,7 @@ def test_a_refusal_for_a_full_disk_counts_as_failed_on_the_node_that_was_asked()
     assert [cluster.metric(name, 'failed_total{error="MISCONF"}') for name in cluster.nodes] == [1, 1, 1]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("state", "full", "down"),
     [("below reserve", "b1 c1", ""), ("short", "b1 c1", ""), ("below reserve", "b1", "c1")],

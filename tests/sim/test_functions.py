@@ -48,7 +48,7 @@ def test_a_node_waits_for_the_functions_that_it_has_missed_in_a_pause(seed: int)
     assert [use for use, replies in zip(USES, asked, strict=True) if "second" not in str(replies[-1])] == []
 
 
-@pytest.mark.sampled
+@pytest.mark.thorough
 @pytest.mark.parametrize("seed", range(8))
 def test_no_old_function_runs_while_a_partition_heals(seed: int) -> None:
     cluster = with_function(seed=seed)
@@ -83,6 +83,7 @@ def test_a_node_that_stays_cut_off_refuses_a_transaction_with_a_function_as_a_wh
     assert transaction[-1].startswith("EXECABORT")
 
 
+@pytest.mark.thorough
 def test_a_healthy_node_runs_a_function_without_asking_a_peer() -> None:
     cluster = with_function(SIX)
     cluster.kill("b1")
@@ -102,6 +103,7 @@ def test_a_node_whose_neighbours_are_down_confirms_functions_with_another_range(
     assert cluster.ask("c1", "FCALL lib 0", within_s=1.0) == "first"
 
 
+@pytest.mark.thorough
 def test_no_change_of_functions_is_acknowledged_that_another_range_would_miss() -> None:
     cluster = with_function(SIX)
     cluster.isolate("a1 b1")

@@ -1,5 +1,7 @@
 """A replica that was away gets its hints, also after their keepers have crashed, and counts each once."""
 
+import pytest
+
 from trio_dynomite.testing.sim_cluster import SimCluster
 
 KEEPERS = ("b1", "c1")
@@ -22,6 +24,7 @@ def counts(cluster: SimCluster, field: str) -> list[int]:
     return [int(cluster.info(name)[field]) for name in KEEPERS]
 
 
+@pytest.mark.thorough
 def test_hints_survive_a_crash_of_the_node_that_keeps_them() -> None:
     cluster = SimCluster.started(storage="disk", seed=3)
     write(cluster)

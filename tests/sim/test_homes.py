@@ -32,6 +32,7 @@ def settle_homes(cluster):
     cluster.wait_until(lambda: not any([any(cluster.homes(name)[1:]) for name in cluster.running]))
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("has_core", [True, False])
 def test_only_clients_away_from_a_keys_home_pay_a_round_trip(has_core):
     cluster = started(has_core=has_core)
@@ -195,6 +196,7 @@ def test_keys_whose_home_has_no_nodes_are_reported_and_can_be_moved():
     assert cluster.ask("x1", "SET key v") == "OK"
 
 
+@pytest.mark.thorough
 def test_one_cut_link_to_the_home_stops_nothing():
     cluster = started()
     popped = cluster.connect("x1").send("BLPOP jobs 0")
@@ -209,7 +211,7 @@ def test_one_cut_link_to_the_home_stops_nothing():
     assert popped == [["jobs", "a"]]
 
 
-@pytest.mark.sampled
+@pytest.mark.thorough
 @pytest.mark.parametrize("seeds", [None, "a1 x1"])
 def test_a_move_keeps_blocked_clients_and_outlives_restarts(seeds):
     cluster = started(storage="disk", seeds=seeds)
@@ -270,7 +272,7 @@ def test_the_commit_log_of_a_former_home_brings_no_write_back(delay_s, moves_bac
         assert found == [*["east"] * 8, "1", "v"]
 
 
-@pytest.mark.sampled
+@pytest.mark.thorough
 @pytest.mark.parametrize("storage", ["memory", "disk", "redis"])
 @pytest.mark.parametrize("restarts", [False, True])
 def test_a_former_home_gives_way_however_late_its_writes(storage, restarts):
@@ -312,7 +314,7 @@ def test_a_former_home_gives_way_however_late_its_writes(storage, restarts):
     assert "error" not in cluster.admin("a1", "/api/homes", home="dc1")
 
 
-@pytest.mark.sampled("disk")
+@pytest.mark.thorough
 @pytest.mark.parametrize("storage", ["disk", "redis"])
 def test_a_new_home_starts_while_the_former_one_waits_to_give_way(storage):
     cluster = started(storage=storage)

@@ -7,6 +7,7 @@ import pytest
 from trio_dynomite.testing.sim_cluster import SimCluster
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("hung", "has_core"), [("a1", True), ("b1", True), ("c1", True), ("b1", False)])
 def test_quorum_reads_go_on_while_one_of_three_replicas_hangs(hung: str, has_core: bool) -> None:
     cluster = SimCluster.started(has_core=has_core)

@@ -79,6 +79,7 @@ def test_minority_of_new_nodes_gets_no_cluster_id_until_the_others_start():
     assert cluster.ask("e1", "GET early", level=ONE) == "v"
 
 
+@pytest.mark.thorough
 def test_a_cluster_gets_an_id_if_its_seeds_have_other_addresses_than_they_announce():
     cluster = SimCluster(seeds="a1.example b1.example c1.example", storage="disk")
     for node in cluster.nodes:
@@ -93,7 +94,7 @@ def test_a_cluster_gets_an_id_if_its_seeds_have_other_addresses_than_they_announ
 # Clusters in memory forget their id
 
 
-@pytest.mark.sampled
+@pytest.mark.thorough
 @pytest.mark.parametrize("seeds", [None, "a1 b1"])
 def test_nodes_in_memory_that_founded_a_cluster_in_a_partition_rejoin(seeds):
     cluster = SimCluster.started(seeds=seeds)
@@ -112,7 +113,7 @@ def test_nodes_in_memory_that_founded_a_cluster_in_a_partition_rejoin(seeds):
     assert values(cluster, "DC_QUORUM") == {"v"}
 
 
-@pytest.mark.sampled
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     "moved", [{"a1": "b1", "b1": "a1"}, {"a1": "b1"}, {"a1": "new"}, {"a1": "new", "b1": "newer"}]
 )
@@ -183,7 +184,7 @@ def test_a_caller_without_an_id_joins_no_cluster_at_the_address_of_a_stopped_nod
     assert (members(cluster, "a1"), members(cluster, "e1")) == ("a1 b1 c1", "e1 f1")
 
 
-@pytest.mark.sampled
+@pytest.mark.thorough
 @pytest.mark.parametrize("host", ["b1", "left"], ids=["a member", "a seed that has left"])
 def test_a_new_cluster_with_the_same_node_names_stays_apart_at_a_former_address(host):
     cluster = on_disks()
@@ -209,6 +210,7 @@ def test_node_of_another_cluster_with_a_stopped_members_name_and_address_stays_a
     assert len(ids(cluster, "d1 other.c1") - {0}) == 2
 
 
+@pytest.mark.thorough
 def test_a_new_cluster_with_other_names_stays_apart_at_two_former_addresses():
     cluster = on_disks("a1 b1")
     cluster.kill("a1 b1")
@@ -229,6 +231,7 @@ def test_the_gossip_of_two_clusters_without_ids_stays_apart():
     assert cluster.logged("gossip.refused") == cluster.logged("gossip.conflict") == []
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("is_met", [False, True])
 def test_node_without_seeds_joins_by_cluster_meet_but_not_by_a_stale_seed_entry(is_met):
     cluster = on_disks()

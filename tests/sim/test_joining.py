@@ -101,6 +101,7 @@ def test_the_hints_for_a_forgotten_node_are_dropped():
     assert len(cluster.stored_keys("b1")) == 30
 
 
+@pytest.mark.thorough
 def test_a_live_node_is_not_forgotten_and_a_cut_off_one_refutes():
     cluster = four_nodes()
     assert cluster.ask("a1", "CLUSTER FORGET b2") == "ERR b2 is not known to be down: stop it first"
@@ -119,6 +120,7 @@ def test_a_live_node_is_not_forgotten_and_a_cut_off_one_refutes():
     assert cluster.ask("b2", "SET key v") == "OK"
 
 
+@pytest.mark.thorough
 def test_a_forgotten_member_returns_by_a_restart_and_not_by_an_outdated_peer():
     cluster = four_nodes()
     cluster.isolate("c1")
@@ -194,7 +196,7 @@ def test_a_node_that_was_given_another_address_is_found_there_in_the_same_ring()
     assert "WRITES_ONLY" not in str(cluster.logged("node.state", "a1")[2:])
 
 
-@pytest.mark.sampled
+@pytest.mark.thorough
 @pytest.mark.parametrize("command", ["SCAN", "KEYS", "DBSIZE"])
 def test_listing_of_all_keys_continues_while_the_ring_changes(command):
     cluster = three_racks()
@@ -222,6 +224,7 @@ def test_listing_of_all_keys_continues_while_the_ring_changes(command):
             end_s = min(end_s, cluster.now_s + 0.4)
 
 
+@pytest.mark.thorough
 def test_blocked_clients_are_served_by_the_new_primaries():
     cluster = three_racks()
     queues = [f"queue:{number}" for number in range(12)]

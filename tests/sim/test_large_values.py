@@ -33,6 +33,7 @@ def test_long_replies_beyond_the_limit_of_waiting_bytes_are_all_sent() -> None:
     assert cluster.total("request_bytes") == 0
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("fill", ["RPUSH", "SADD"])
 def test_a_large_restored_or_copied_value_reaches_all_datacenters_and_a_restarted_node(fill: str) -> None:
     cluster = SimCluster.started("a1 b1 x1")

@@ -65,6 +65,7 @@ def test_cluster_forget_counts_no_replica_with_a_full_disk_as_a_copy(full: str) 
     assert cluster.ask("a1", "CLUSTER FORGET b1").startswith("ERR b1 has the last copy")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("has_copied", [True, False])
 def test_cluster_forget_counts_a_successor_as_a_copy_only_after_it_has_copied(has_copied: bool) -> None:
     cluster = with_tokens("a1 a2 b1 b2")
@@ -79,6 +80,7 @@ def test_cluster_forget_counts_a_successor_as_a_copy_only_after_it_has_copied(ha
     assert (cluster.ask("a1", "CLUSTER FORGET b2") == "OK") is has_copied
 
 
+@pytest.mark.thorough
 def test_the_successor_of_a_forgotten_node_waits_for_a_stopped_replica() -> None:
     nodes = "a1 a2 b1 b2"
     story = check("kill a2 b2; wait 2; end", nodes=nodes, seeds="a1", settings=tokens(nodes))

@@ -31,6 +31,7 @@ def seconds_of(cluster, node, *commands, level="DC_QUORUM"):
     return cluster.now_s - start_s
 
 
+@pytest.mark.sampled
 def test_a_read_at_the_primary_waits_for_no_replica(has_core):
     cluster, key = with_key(has_core, "a1 a2 b1 b2 c1 c2", settings={"timeouts.peer_idle": 60.0})
     cluster.delay("a1", "b1 c1", 0.01)

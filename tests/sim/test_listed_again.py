@@ -121,6 +121,7 @@ def test_a_database_keeps_the_writes_of_a_deleted_datacenter_that_is_silent(stor
     story.then("wait 7; expect-info a1 tombstones 0")
 
 
+@pytest.mark.thorough
 def test_a_database_collects_tombstones_once_one_node_has_given_up_a_datacenter() -> None:
     deleted_behind_a_cut("disk").then("accept-loss a1; wait 11; expect-info b1 tombstones 0")
 

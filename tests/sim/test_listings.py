@@ -61,6 +61,7 @@ def test_randomkey_in_a_transaction_returns_a_key_that_exists_at_that_point() ->
         assert client.ask("MULTI", *commands, "EXEC")[1::2] == ["b", None]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("first", ["PING", UNDECLARED.format("k")])
 def test_transactions_with_dbsize_see_no_part_of_each_other(first: str) -> None:
     cluster = SimCluster.started()

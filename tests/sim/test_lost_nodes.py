@@ -29,7 +29,7 @@ def finish(cluster):
     assert cluster.info("b1")["members"] == str(len(cluster.running))
 
 
-@pytest.mark.sampled
+@pytest.mark.thorough
 @pytest.mark.parametrize("is_planned", [False, True])
 @pytest.mark.parametrize("option", ["", "FORCE"])
 def test_the_successor_owns_no_slot_before_it_has_copied(option, is_planned):
@@ -58,7 +58,7 @@ def test_every_node_accepts_the_command_in_turn():
     assert cluster.ask("a1", "CLUSTER FORGET a2") == "OK"
 
 
-@pytest.mark.sampled
+@pytest.mark.thorough
 @pytest.mark.parametrize("successor", ["a2", "a3"])
 def test_a_node_may_take_the_token_right_after_the_reply(successor):
     cluster = without("a2")

@@ -40,7 +40,7 @@ def healed(cluster: SimCluster, read: str = "GET {t}a") -> Any:
     return first
 
 
-@pytest.mark.sampled
+@pytest.mark.thorough
 @pytest.mark.parametrize("command", ["SET {t}a 0", "DEL {t}a", "PEXPIRE {t}a 100"])
 def test_a_replica_rolls_a_minority_write_back_although_its_primary_is_lost(command: str) -> None:
     cluster, (first, *_) = with_minority_write(command)
@@ -106,7 +106,7 @@ def test_a_write_at_dc_one_that_only_the_minority_has_is_not_rolled_back() -> No
     assert healed(cluster, "SISMEMBER {t}s acknowledged") == 1
 
 
-@pytest.mark.sampled
+@pytest.mark.thorough
 @pytest.mark.parametrize("delay_s", [0.0, 0.05, 1.5], ids=["in the frame", "behind it", "after the failure"])
 def test_a_write_at_dc_one_stays_when_the_quorum_write_before_it_is_rolled_back(delay_s: float) -> None:
     cluster, (first, second, third, *_) = with_counters()
@@ -153,7 +153,7 @@ def test_a_minority_does_not_spread_an_unknown_write_through_its_new_primary() -
     assert healed(cluster, "MGET {t}a {t}b") == ["101", "101"]
 
 
-@pytest.mark.sampled
+@pytest.mark.thorough
 @pytest.mark.parametrize(("key", "counts"), [("{t}a", ["102", "100"]), ("{t}b", ["101", "101"])])
 def test_three_replicas_recover_from_the_loss_of_two_primaries(key: str, counts: list[str]) -> None:
     cluster, (first, second, third, *_) = with_minority_write("SET {t}a 0")

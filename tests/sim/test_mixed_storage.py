@@ -18,6 +18,7 @@ def waiting(names: str, reason: str = "") -> str:
     return "; ".join(f"expect-waiting {name} {reason}" for name in names.split())
 
 
+@pytest.mark.thorough
 def test_a_replica_in_memory_waits_for_a_stopped_one_with_a_disk_that_its_file_does_not_list() -> None:
     with_disks(
         "c",
@@ -30,7 +31,7 @@ def test_a_replica_in_memory_waits_for_a_stopped_one_with_a_disk_that_its_file_d
     )
 
 
-@pytest.mark.sampled
+@pytest.mark.thorough
 @pytest.mark.parametrize(("racks", "first"), [("c", "a1"), ("c", "a1 b1"), ("bc", "a1")])
 def test_nodes_in_memory_wait_for_those_with_disks_after_a_full_stop(racks: str, first: str) -> None:
     steps = f"kill; start {first}; wait 10; {waiting(first, SILENT)}; start; wait 5; read a1"

@@ -126,7 +126,7 @@ def test_late_racks_become_replicas_and_keep_keys_after_a_crash():
     assert values(cluster) == {VALUE}
 
 
-@pytest.mark.sampled
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("table", "listed", "waits"),
     [({}, "c1", False), ({}, "c1 c2", True), ({"joins": True}, "c1", True), ({"tokens": (50,)}, "c1", True)],
@@ -166,6 +166,7 @@ def test_nodes_that_start_shortly_after_each_other_copy_each_key_once():
     assert cluster.bytes_sent / size == pytest.approx(len(KEYS) - held(cluster, "a1"), abs=3)
 
 
+@pytest.mark.thorough
 def test_joining_node_copies_at_the_configured_rate_and_its_death_costs_no_replica():
     cluster = with_keys(settings=SLOWLY)
     before = ring(cluster)
@@ -196,6 +197,7 @@ def test_joining_node_gets_the_writes_to_its_slots_also_from_the_only_owner():
     assert cluster.replicas("a2", key) == ["a1"]
 
 
+@pytest.mark.thorough
 def test_key_whose_tombstone_is_collected_while_a_joining_node_is_down_stays_deleted():
     cluster = with_keys(settings=SLOWLY | COLLECTING)
     join(cluster, "a2")
@@ -282,6 +284,7 @@ def test_a_forgotten_owner_leaves_the_cluster_map():
     assert shares(outcome.stage.cluster) == {"a1": 64, "b1": 64, "c1": 64}
 
 
+@pytest.mark.thorough
 def test_of_two_removals_that_would_empty_a_rack_only_one_wins():
     cluster = with_keys()
     join(cluster, "a2")
@@ -347,6 +350,7 @@ def test_a_change_that_a_majority_has_accepted_survives_its_proposer():
     cluster.wait_until(lambda: plan(cluster, "c1")["primaries"] == "one rack", every_s=0.5)
 
 
+@pytest.mark.thorough
 def test_all_nodes_restart_with_their_map_and_its_primaries():
     cluster = with_keys()
     join(cluster, "b2")

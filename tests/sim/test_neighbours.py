@@ -136,6 +136,7 @@ def test_a_wrong_clock_is_found_with_few_neighbours(nodes):
     assert [node for node in cluster.nodes if cluster.info(node)["clock_is_off"] == "1"] == ["a1"]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("command", ["DBSIZE", "FLUSHALL"])
 def test_commands_on_all_keys_ask_all_nodes_at_once(command):
     cluster = idle("a1 a2 a3 a4")
@@ -235,6 +236,7 @@ def test_publish_does_not_wait_for_nodes_without_subscribers():
     assert (cluster.now_s, cluster.bytes_sent) == before
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("node", ["b1", "a2"], ids=["neighbour", "sleeping peer"])
 def test_publish_right_after_a_subscription_is_confirmed_reaches_the_subscriber(node):
     cluster = idle()

@@ -86,7 +86,7 @@ def test_the_nodes_of_a_new_rack_wait_for_each_other():
     assert is_readable(cluster)
 
 
-@pytest.mark.sampled
+@pytest.mark.thorough
 @pytest.mark.parametrize("is_forgotten", [False, True])
 def test_a_new_rack_waits_for_a_node_that_is_killed_while_it_copies(is_forgotten):
     cluster = filled()
@@ -111,6 +111,7 @@ def test_a_new_rack_waits_for_a_node_that_is_killed_while_it_copies(is_forgotten
     assert is_readable(cluster)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("asker", "seed"), [("a2", "a1"), ("a1", "a2")])
 def test_an_empty_node_that_has_served_alone_copies_first_after_cluster_meet(asker, seed):
     cluster = filled()
@@ -245,7 +246,7 @@ def add_processes(cluster, rate=QUICKLY, seeds="a1"):
     cluster.configure({"cluster.processes": 2}, on="a2 a3")
 
 
-@pytest.mark.sampled
+@pytest.mark.thorough
 @pytest.mark.parametrize("pause_s", [0.0, 0.5])
 def test_all_processes_of_a_new_machine_copy_first(pause_s):
     cluster = filled("a1 b1")
@@ -287,6 +288,7 @@ def test_the_processes_of_the_first_machine_begin_the_ring_together():
 # New nodes that meet each other first
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("token", [63, None])
 def test_new_nodes_begin_no_ring_while_the_other_seed_hangs(token):
     cluster = filled()
@@ -319,6 +321,7 @@ def test_new_nodes_begin_a_ring_if_the_other_seed_stays_silent():
     cluster.wait_settled()
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("partitioner", ["slots", "murmur"], ids=["taken tokens", "another partitioner"])
 def test_new_nodes_that_a_seed_refuses_begin_no_ring(partitioner):
     cluster = filled("a1 b1")

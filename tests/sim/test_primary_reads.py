@@ -39,6 +39,7 @@ def store(writer: SimClient, value: str) -> None:
     writer.ask("SELECT 1", f"SET {A} {value}", "SELECT 0", f"SET {A} {value}")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("write", [QUORUM, EVERYWHERE])
 def test_reads_at_the_primary_see_the_writes_of_another_datacenter(write: str) -> None:
     cluster = with_user("a1 b1 c1 x1")

@@ -96,7 +96,7 @@ def with_unstored_write(nodes: str, full: str, storage: str) -> SimCluster:
     return cluster
 
 
-@pytest.mark.sampled("rocksdb")
+@pytest.mark.thorough
 @pytest.mark.parametrize("storage", ["rocksdb", "redis"])
 @pytest.mark.parametrize(
     ("nodes", "full"), [("a1", "a1"), *[("a1 b1 c1", full) for full in ("b1 c1", "a1 b1", "a1 b1 c1")]]
@@ -111,6 +111,7 @@ def test_a_quorum_read_shows_no_value_that_a_crash_can_take_back(nodes: str, ful
     assert refusal.split()[0] == ("MISCONF" if full == nodes else "NOREPLICAS")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("storage", ["rocksdb", "redis"])
 @pytest.mark.parametrize("full", ["b1", "c1"])
 def test_two_replicas_answer_for_the_one_that_has_a_value_only_in_memory(full: str, storage: str) -> None:

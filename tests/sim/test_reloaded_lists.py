@@ -11,7 +11,7 @@ def members(cluster):
     return " ".join([node["name"] for node in cluster.status("b1")["nodes"]])
 
 
-@pytest.mark.sampled
+@pytest.mark.thorough
 @pytest.mark.parametrize("storage", ["memory", "disk"])
 @pytest.mark.parametrize("listed", ["a1 b1 c1", "a1 a3 b1 c1"])
 def test_an_edit_beside_a_dead_node_fails_no_quorum(listed, storage):

@@ -88,7 +88,7 @@ def test_a_range_that_has_moved_between_two_backups_needs_an_accepted_loss(is_un
     )
 
 
-@pytest.mark.sampled
+@pytest.mark.thorough
 @pytest.mark.parametrize("restarted", ["", "a3", "a1 a2 a3"])
 def test_an_added_node_waits_for_a_range_that_its_restored_previous_owner_lacks(restarted: str) -> None:
     before_its_first_snapshot = f"kill {restarted}; wipe a3; start; wait 10" if restarted else ""
@@ -224,6 +224,7 @@ def test_an_empty_cluster_serves_after_one_wrong_file_was_corrected() -> None:
     assert cluster.ask_each("a1", ["GET a", "GET b"], level="DC_ONE") == [None, None]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("nodes", "serves"), [("a1 b1", False), ("a1 a2", True)])
 def test_a_copy_of_a_cluster_under_another_name_serves_only_with_all_its_ranges(
     nodes: str, serves: bool

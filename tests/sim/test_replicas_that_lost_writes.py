@@ -28,6 +28,7 @@ def test_a_replica_that_restarts_in_memory_makes_no_quorum_before_it_has_read_th
     story.then("wait 0.5; kill a1; wait 0.5; read b1 c1")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("way", ["kill a1; heal; wait 2", "accept-loss b1; wait 4"])
 def test_a_replica_that_restarts_in_memory_counts_when_there_is_nothing_to_wait_for(way: str) -> None:
     check(f"{ONLY_A1_HAS_WRITES}; {way}; expect-keys c1 all DC_QUORUM; end", storage="memory")
@@ -50,7 +51,7 @@ def test_a_wiped_replica_still_makes_no_quorum_after_a_restart_during_its_initia
     assert_no_quorum(steps, "b1 c1").then("settle")
 
 
-@pytest.mark.sampled
+@pytest.mark.thorough
 @pytest.mark.parametrize("restart", ["", "stop b1; start b1; wait 5"])
 @pytest.mark.parametrize("loss", ["restore old b1", "wipe b1"])
 def test_a_peer_notices_an_old_copy_of_a_disk_although_its_node_began_alone(loss: str, restart: str) -> None:

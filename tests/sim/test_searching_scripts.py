@@ -58,6 +58,7 @@ def test_script_follows_a_chain_for_longer_than_a_request_may_take() -> None:
     assert cluster.now_s > began_s + 4
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("steps", "ends"), [(30, True), (90, False)])
 def test_script_that_follows_keys_from_a_hot_key_starves_no_writer_and_ends_or_gives_advice(
     steps: int, ends: bool

@@ -145,6 +145,7 @@ def test_a_backup_that_knows_no_other_node_is_no_quorum_while_its_seeds_are_stop
     )
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("seeds", "verdict"), [("a1,c1,d1", "expect-refused a1 cluster.seeds"), ("a1,b1", "read a1")]
 )

@@ -71,7 +71,7 @@ def test_failover_stalls_no_range_that_keeps_its_primary(healthy: str, level: st
     assert writer.longest_s < 3 * ROUND_TRIP_S
 
 
-@pytest.mark.sampled
+@pytest.mark.thorough
 @pytest.mark.parametrize("fault", ["isolate", "pause"])
 @pytest.mark.parametrize("healthy", ["a1", "b1"])
 def test_return_of_a_node_stalls_no_range_that_keeps_its_primary(healthy: str, fault: str) -> None:
@@ -87,7 +87,7 @@ def test_return_of_a_node_stalls_no_range_that_keeps_its_primary(healthy: str, f
     assert writer.longest_s < 3 * ROUND_TRIP_S
 
 
-@pytest.mark.sampled
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("nodes", "fault"), [("a1 b1 c1", "isolate"), ("a1 b1 c1", "pause"), ("a1 c1", "pause")]
 )

@@ -83,6 +83,7 @@ def test_deleted_nodes_must_keep_running_until_they_have_left():
     assert not cluster.problems("c1")
 
 
+@pytest.mark.thorough
 def test_nobody_is_told_to_start_a_removed_node():
     cluster = SimCluster.started("a1 a2 b1 c1", seeds="a1")
     assert "error" not in cluster.admin("a1", "/api/plan", remove="a2")

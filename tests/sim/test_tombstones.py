@@ -184,6 +184,7 @@ def test_deleted_counts_do_not_return_from_a_backup_that_starts_first(is_counted
     assert counters(cluster) == {"1" if is_counted_again else None}
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("is_counted_again", [False, True])
 def test_deleted_counts_do_not_return_from_the_snapshot_of_an_earlier_stop(is_counted_again: bool) -> None:
     """Nothing in such a snapshot shows that later writes exist."""
@@ -226,6 +227,7 @@ def test_a_restored_node_keeps_what_it_has_counted_alone() -> None:
     assert counters(cluster) == {"1"}
 
 
+@pytest.mark.thorough
 def test_a_backup_from_before_the_cluster_has_grown_brings_no_deleted_key_back() -> None:
     cluster = with_seeds("a1", seeds="a1 b1")
     run(cluster, "SET {0}n v", "SET other v", level="DC_ONE")

@@ -13,6 +13,7 @@ def with_cut_link(nodes="a1 b1 c1", seeds=None):
     return cluster
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("nodes", ["a1 b1 c1", "a1 a2 b1 b2 c1 c2"])
 def test_a_cut_link_is_bridged_before_either_end_is_down(nodes):
     cluster = SimCluster.started(nodes, settings={"timeouts.down_after": 2.0, "timeouts.request": 4.0})
@@ -81,6 +82,7 @@ def test_messages_do_not_wait_for_a_node_that_stays_away():
     assert [one[2] for one in subscriber.pushed[1:]] == ["new"]
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("seeds", [None, "a1 b1"])
 def test_status_names_the_link_until_it_is_direct_again(seeds):
     cluster = with_cut_link(seeds=seeds)
@@ -94,6 +96,7 @@ def test_status_names_the_link_until_it_is_direct_again(seeds):
     assert len(cluster.logged("peer.tunnel")) == 2
 
 
+@pytest.mark.thorough
 def test_a_tunnel_moves_when_the_node_in_its_middle_dies():
     cluster = with_cut_link("a1 b1 c1 d1 e1")
     (opened,) = cluster.logged("peer.tunnel", "b1")

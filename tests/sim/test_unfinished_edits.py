@@ -34,6 +34,7 @@ def restart_without_b2(cluster: SimCluster, *, stopped: str) -> None:
     cluster.wait(6)
 
 
+@pytest.mark.thorough
 def test_a_quorum_that_needs_a_stopped_deleted_replica_is_refused_at_once() -> None:
     cluster, (key, other, *_) = filled()
     restart_without_b2(cluster, stopped="")
@@ -53,6 +54,7 @@ def test_a_node_without_a_copy_shows_that_its_quorum_reads_fail() -> None:
     assert datacenter["readable_ratio"] == 0.5
 
 
+@pytest.mark.thorough
 def test_a_node_with_the_former_list_counts_for_quorums() -> None:
     cluster, moved = filled()
     restart_without_b2(cluster, stopped="a1 a2 b1 b2")
@@ -105,6 +107,7 @@ def test_an_unknown_write_that_waits_for_a_replica_keeps_no_other_range_from_ser
     assert values(cluster, "b1", [key]) == {"new"}
 
 
+@pytest.mark.thorough
 def test_an_unknown_write_in_other_slots_keeps_no_primary_from_writing() -> None:
     cluster, key = with_an_unknown_write(at="c1", missing="a2")
 

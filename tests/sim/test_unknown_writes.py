@@ -58,6 +58,7 @@ def agreed(cluster: SimCluster, read: str = "MGET {t}a {t}b {t}c") -> Any:
 # The primary was cut off
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("has_core", [True, False])
 @pytest.mark.parametrize("level", [QUORUM, "DC_SAFE_QUORUM"])
 def test_an_unknown_transaction_is_rolled_back_if_a_successor_has_written(level: str, has_core: bool) -> None:
@@ -220,6 +221,7 @@ def test_a_rollback_restores_a_key_although_the_others_have_collected_tombstones
 # Nodes crash, or cannot store
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("storage", ["disk", "synced-redis"])
 @pytest.mark.parametrize("has_core", [True, False])
 def test_an_unknown_transaction_is_rolled_back_after_a_crash_of_all_nodes(
@@ -243,7 +245,7 @@ def test_an_unknown_transaction_is_rolled_back_after_a_crash_of_all_nodes(
 STORAGES_THAT_FILL = pytest.mark.parametrize("storage", ["synced-redis", "rocksdb"])
 
 
-@pytest.mark.sampled("rocksdb")
+@pytest.mark.thorough
 @STORAGES_THAT_FILL
 @pytest.mark.parametrize("is_urgent", [False, True], ids=["at the end of the turn", "within the turn"])
 def test_a_write_that_its_primary_has_not_stored_reaches_no_replica(storage: str, is_urgent: bool) -> None:
@@ -302,6 +304,7 @@ def test_a_write_that_its_primary_has_not_stored_is_not_kept_by_one_replica_alon
     assert agreed(cluster) == ROLLED_BACK
 
 
+@pytest.mark.sampled
 @STORAGES_THAT_FILL
 def test_an_unstored_write_that_waits_for_a_replica_holds_up_no_other_key(storage: str) -> None:
     cluster, (first, second, _) = with_unstored_write(storage)
@@ -316,6 +319,7 @@ def test_an_unstored_write_that_waits_for_a_replica_holds_up_no_other_key(storag
     assert agreed(cluster, "MGET {t}a {t}b {t}c {t}d") == ["90", "110", "101", "1"]
 
 
+@pytest.mark.thorough
 def test_a_deletion_that_its_primary_has_not_stored_wipes_no_later_increments() -> None:
     cluster, (first, second, third) = with_accounts(storage="rocksdb")
     cluster.fill_storage(f"{first} {third}")

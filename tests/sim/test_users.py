@@ -124,6 +124,7 @@ def test_a_user_that_is_deleted_after_it_got_into_the_file_stays_deleted() -> No
     assert accepted(cluster) == [""] * 3
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("nodes", ["a1 b1 c1", SIX])
 def test_users_functions_and_events_reach_a_node_that_their_author_cannot_reach(nodes: str) -> None:
     cluster = with_file("first", nodes)

@@ -54,7 +54,7 @@ def test_a_client_in_wait_is_blocked_and_can_be_unblocked(how: str, reply: objec
     assert replies == [reply, "PONG"]
 
 
-@pytest.mark.sampled
+@pytest.mark.thorough
 @pytest.mark.parametrize("is_waiting", [False, True])
 def test_wait_counts_no_replica_for_a_write_that_was_lost_with_its_primary(is_waiting: bool) -> None:
     cluster = SimCluster.started("a1 a2 b1 b2 c1 c2")

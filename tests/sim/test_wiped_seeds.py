@@ -91,7 +91,7 @@ def test_a_wiped_node_is_no_quorum_while_its_seeds_are_stopped():
     assert_whole(cluster)
 
 
-@pytest.mark.sampled
+@pytest.mark.thorough
 @pytest.mark.parametrize(("seeds", "has_quorum"), [("a1 b1 c1", True), ("a1 c1 d1", False)])
 def test_two_wiped_nodes_name_their_stopped_seeds_and_wait_for_most(seeds, has_quorum):
     cluster = on_disks("a1 b1 c1 d1", seeds)
@@ -111,6 +111,7 @@ def test_two_wiped_nodes_name_their_stopped_seeds_and_wait_for_most(seeds, has_q
     assert not reported(cluster, "a1", "seeds_unmet")
 
 
+@pytest.mark.thorough
 def test_a_wiped_node_that_has_copied_from_another_wiped_one_still_needs_its_seeds():
     check(
         """
@@ -123,6 +124,7 @@ def test_a_wiped_node_that_has_copied_from_another_wiped_one_still_needs_its_see
     )
 
 
+@pytest.mark.thorough
 def test_a_wiped_node_names_the_seeds_for_which_it_waits():
     check(
         """
@@ -219,7 +221,7 @@ def test_a_node_that_joins_a_wiped_one_removes_no_stopped_owner(alone_s):
     assert [one["owned_ratio"] > 0 for one in cluster.status("a1")["nodes"]] == [True] * 4
 
 
-@pytest.mark.sampled("disk")
+@pytest.mark.thorough
 @pytest.mark.parametrize("storage", ["memory", "disk"])
 def test_an_empty_node_whose_seeds_have_all_left_begins_no_second_cluster(storage):
     check(
@@ -245,6 +247,7 @@ def test_seeds_that_all_restart_empty_wait_for_the_running_nodes(down_s):
     )
 
 
+@pytest.mark.thorough
 def test_a_new_cluster_of_wiped_nodes_reports_the_one_with_the_data_and_can_be_undone():
     cluster = on_disks(seeds="a1 b1")
     cluster.wait(4)
@@ -287,6 +290,7 @@ def test_a_list_that_a_wiped_node_replaces_is_reported(wiped, key, size):
     assert bool(cluster.logged("write.discarded")) == (key == "k")
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("size", [1, 2000])
 def test_collections_that_a_wiped_node_begins_alone_delete_no_older_elements(size):
     cluster = on_disks(seeds="a1")
@@ -358,6 +362,7 @@ def test_wiped_node_syncs_keys_that_are_older_than_its_gc_horizons():
     assert values(cluster, "a1", ONE) == {"paid"}
 
 
+@pytest.mark.thorough
 def test_quorum_reads_while_a_wiped_node_meets_the_others_delete_no_keys():
     cluster = on_disks(seeds="a1")
     fill(cluster, "b1")

@@ -23,6 +23,7 @@ def test_after_it():
 """
 
 
+@pytest.mark.thorough
 def test_a_test_that_hangs_is_named_and_the_others_go_on(tmp_path: Path) -> None:
     path = tmp_path / "test_hanging.py"
     path.write_text(HANGS, encoding="utf-8")

@@ -25,6 +25,7 @@ def cluster() -> Iterator[FakeCluster]:
         yield cluster
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @every_driver
 def test_the_client_runs_commands_pipelines_and_transactions(cluster: FakeCluster, driver: str) -> None:
@@ -111,6 +112,7 @@ def test_messages_reach_their_subscribers(cluster: FakeCluster, driver: str) -> 
     run(driver, cluster.url, program, decode_responses=True)
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @every_driver
 def test_lock_is_exclusive_and_renewed_while_held(cluster: FakeCluster, driver: str, clock: Clock) -> None:

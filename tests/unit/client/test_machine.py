@@ -286,7 +286,7 @@ def _trio_task() -> object:
     return trio.lowlevel.current_task() if trio.lowlevel.in_trio_task() else None
 
 
-@pytest.mark.sampled
+@pytest.mark.thorough
 @pytest.mark.slow
 @every_driver
 @pytest.mark.parametrize("seed", range(ceil(TIMES)))

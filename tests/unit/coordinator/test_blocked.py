@@ -366,6 +366,7 @@ def test_blocked_client_whose_node_dies_is_skipped(cluster: Simulation) -> None:
     cluster.run_for(3)
 
 
+@pytest.mark.thorough
 def test_a_push_in_another_datacenter_wakes_a_blocked_client() -> None:
     simulation = Simulation(layout([1, 1, 1], [1, 1, 1]), 1)
     simulation.start()

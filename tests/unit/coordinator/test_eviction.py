@@ -50,7 +50,7 @@ def fill(made: Simulation, count: int, *options: bytes, prefix: bytes = b"k") ->
     return written
 
 
-@pytest.mark.sampled
+@pytest.mark.thorough
 @pytest.mark.parametrize("policy", ["allkeys-lru", "allkeys-lfu", "allkeys-random"])
 def test_eviction_keeps_replicas_equal_and_within_maxmemory(policy: str) -> None:
     made = cluster(policy)
@@ -152,6 +152,7 @@ def test_volatile_ttl_evicts_the_keys_that_expire_first() -> None:
     assert gone[0] > max(50, 5 * gone[1]), gone
 
 
+@pytest.mark.thorough
 def test_writes_that_need_memory_are_refused_if_no_key_can_be_evicted() -> None:
     for policy in ("noeviction", "volatile-lru"):
         made = cluster(policy)

@@ -51,6 +51,7 @@ def obstacle(monkeypatch: pytest.MonkeyPatch) -> list[bool]:
     return blocks
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("has_core", [True, False])
 def test_long_restore_replaces_any_type_and_is_equal_on_all_replicas(has_core: bool) -> None:

@@ -87,7 +87,7 @@ def forget_a_replica(cluster: Cluster) -> None:
 Change = Callable[[Cluster], None]
 
 
-@pytest.mark.sampled
+@pytest.mark.thorough
 @pytest.mark.parametrize("change", [divide_the_successors_rack, forget_a_replica])
 def test_write_that_only_a_missing_replica_has_acknowledged_is_not_rolled_back(
     change: Change, monkeypatch: pytest.MonkeyPatch
@@ -148,6 +148,7 @@ def test_a_transaction_is_not_kept_in_one_part_of_a_divided_replica_set() -> Non
     assert balances(cluster) == [95, 100, 100]
 
 
+@pytest.mark.thorough
 def test_writes_at_dc_one_are_spared_in_both_parts_of_a_divided_replica_set() -> None:
     cluster = started()
     simulation, first = cluster.simulation, cluster.names[0]

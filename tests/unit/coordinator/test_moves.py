@@ -96,6 +96,7 @@ def test_a_previous_owner_waits_for_the_snapshot_of_a_node_with_tokens():
 # Shares
 
 
+@pytest.mark.thorough
 def test_deleted_keys_stay_deleted_if_a_node_is_added_again_during_its_handoff():
     cluster = with_keys(settings={"repair.interval": 0.3, "repair.tombstone_grace": 1.0})
     node = join(cluster, "a2")
@@ -239,6 +240,7 @@ def test_successor_of_a_forgotten_node_stays_primary_if_quorums_need_it():
     assert (heir.coordinator.own.data.has_unlearned, heir.coordinator.own.is_copying) == (True, False)
 
 
+@pytest.mark.thorough
 def test_joining_node_never_reports_uncopied_slots_when_it_becomes_their_owner(monkeypatch):
     cluster, seen, report = with_keys(), set(), OwnState.report
     monkeypatch.setattr(

@@ -46,6 +46,7 @@ def found(lone: Lone, *options: bytes) -> list[bytes]:
     return sorted(key for page in scan(lone.ask, *options) for key in page)
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("partitioner", PARTITIONERS)
 @pytest.mark.parametrize("is_on_disk", [False, True])

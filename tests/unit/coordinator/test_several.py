@@ -56,6 +56,7 @@ def test_set_algebra_works_across_primaries(cluster: Simulation, level: Level) -
     assert cluster.ask(names[0], level, b"SDIFF", second, first, first) == b"*1\r\n$1\r\nd\r\n"
 
 
+@pytest.mark.sampled
 def test_quorum_zunion_across_primaries_returns_the_latest_scores(cluster: Simulation) -> None:
     first, second = apart(cluster, 2)
     name = sorted(cluster.nodes)[0]
@@ -65,7 +66,7 @@ def test_quorum_zunion_across_primaries_returns_the_latest_scores(cluster: Simul
         assert reply == b"*2\r\n$1\r\nm\r\n" + b"$%d\r\n%d\r\n" % (len(str(number)), number)
 
 
-@pytest.mark.sampled
+@pytest.mark.thorough
 def test_client_reads_the_result_that_it_has_stored(cluster: Simulation) -> None:
     """A forwarded write is answered once this node's own copy has it, also when it was gathered first."""
     first, second = apart(cluster, 2)
@@ -128,6 +129,7 @@ def test_sort_finds_weights_of_other_primaries(cluster: Simulation) -> None:
             cluster.ask(name, QUORUM, b"SET", b"w_0", b"0")
 
 
+@pytest.mark.sampled
 def test_in_a_transaction_sort_reads_the_weights_of_any_primary(cluster: Simulation) -> None:
     def in_transaction(*args: bytes) -> bytes:
         commands = [(lookup(list(args)), list(args))]
@@ -147,6 +149,7 @@ def test_in_a_transaction_sort_reads_the_weights_of_any_primary(cluster: Simulat
     assert in_transaction(b"SORT", b"{x}", b"BY", b"w_{x}_*", b"GET", b"#") == b"*1\r\n*0\r\n"
 
 
+@pytest.mark.sampled
 def test_copy_and_string_comparisons_work_across_primaries(cluster: Simulation) -> None:
     first, second = apart(cluster, 2)
     names = sorted(cluster.nodes)

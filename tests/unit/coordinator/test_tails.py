@@ -206,6 +206,7 @@ def test_a_replica_that_agrees_late_counts_for_the_earlier_writes() -> None:
     assert earlier == later == [b"+OK\r\n"]
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(("attempts", "kept"), [(0, b"3"), (5, b"1")])
 def test_two_primaries_with_unknown_writes_do_not_wait_for_each_other(
     attempts: int, kept: bytes, monkeypatch

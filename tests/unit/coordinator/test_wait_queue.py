@@ -55,6 +55,7 @@ def test_a_blocked_client_is_served_after_its_node_was_paused(cluster: Simulatio
     assert replies == SERVED
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("end", ["primary's", "waiter's"])
 @pytest.mark.parametrize("pause_s", [0.0, 2.0], ids=["pushed at once", "pushed later"])
 def test_a_blocked_client_is_served_after_a_link_to_the_primary_has_ended(

@@ -62,6 +62,7 @@ def test_commands_on_all_keys_cover_the_whole_cluster_through_any_node(partition
         assert simulation.ask(name, Level.DC_ONE, b"RANDOMKEY") == b"$-1\r\n"
 
 
+@pytest.mark.thorough
 def test_flush_completes_or_fails_if_a_node_dies_during_it() -> None:
     simulation = Simulation(layout([1, 1, 1]), 4)
     simulation.start()

@@ -73,6 +73,7 @@ def test_notifications_are_enabled_and_published_on_all_nodes(cluster: Cluster) 
     listener.wire.close()
 
 
+@pytest.mark.thorough
 @pytest.mark.slow
 def test_shared_settings_reach_a_node_that_was_down() -> None:
     cluster = Cluster()

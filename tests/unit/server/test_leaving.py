@@ -163,6 +163,7 @@ def test_a_node_that_reaches_a_majority_of_some_keys_keeps_its_clients(nodes: st
     assert (client.is_open, state(cluster, "a1")) == (True, "ok")
 
 
+@pytest.mark.thorough
 def test_clients_are_not_sent_to_a_node_that_fell_silent_before_the_cut() -> None:
     cluster = started("a1 b1 c1 d1 e1")
     cluster.pause("b1")

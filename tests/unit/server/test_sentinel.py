@@ -93,6 +93,7 @@ def test_delayed_master_switch_happens_when_a_majority_answers() -> None:
         cluster.pass_time(0.3)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("racks", "deaths"), [([2, 2], 1), ([2, 2, 2], 2)])
 def test_a_node_whose_own_keys_lack_a_majority_names_no_dead_master(racks: list[int], deaths: int) -> None:
     simulation = Simulation(layout(racks), 1)

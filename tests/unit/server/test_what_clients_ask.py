@@ -67,6 +67,7 @@ def test_stackexchange_redis_finds_one_mode_at_each_port(cluster: Cluster, words
     assert flags == [b"myself,master"] + [b"master"] * 5
 
 
+@pytest.mark.thorough
 @pytest.mark.usefixtures("few_slots")
 def test_info_shows_as_many_replicas_as_wait_can_count() -> None:
     """Redisson waits for that many after it has taken a lock."""

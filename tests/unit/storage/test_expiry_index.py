@@ -53,6 +53,7 @@ def test_key_scheduled_during_an_expiry_pass_waits_for_the_next_pass() -> None:
     assert 2_000 < deadlines.next_ms <= 2_100
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("keys_a_moment", [1, 1000])
 def test_expiry_index_frees_the_memory_of_keys_removed_before_they_expire(keys_a_moment: int) -> None:

@@ -162,6 +162,7 @@ GROUPED: dict[str, list[bytes]] = {
 }
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("kind", ["groups"])
 @pytest.mark.parametrize("name", GROUPED)
 def test_change_of_a_consumer_group_with_many_pending_entries_writes_few_bytes(

@@ -21,6 +21,7 @@ def little_memory(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(name_lists, "_MEMORY_BYTES", 100_000)
 
 
+@pytest.mark.thorough
 @pytest.mark.slow
 def test_splitting_a_huge_slot_lists_all_keys_in_little_memory(tmp_path: Path) -> None:
     store = rocks_store(lambda key: 0)

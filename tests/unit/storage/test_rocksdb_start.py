@@ -38,6 +38,7 @@ def slot_of(key: bytes) -> int:
     return int(key) % SLOTS_USED
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("keys", [100, 30_000])
 def test_rocksdb_start_reads_slot_summaries_and_not_the_records(path: str, keys: int) -> None:
     store = open_store(path, slot_of, "of a test")

@@ -60,6 +60,7 @@ def test_snapshot_restores_every_type_after_random_writes() -> None:
     assert any(store.flush_stamps)
 
 
+@pytest.mark.thorough
 def test_snapshot_is_consistent_although_random_writes_continue() -> None:
     storm = FlushedStorm(3)
     storm.simulation.start()
@@ -88,6 +89,7 @@ def test_gc_horizon_survives_a_snapshot() -> None:
     assert b"21" not in store.records[slot]
 
 
+@pytest.mark.thorough
 def test_a_truncated_snapshot_is_refused() -> None:
     data = saved(small())
     for length in range(0, len(data), 61):
@@ -167,6 +169,7 @@ def test_a_snapshot_includes_flushes_and_functions_from_while_it_is_written() ->
     assert not list(unsound(again))
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("make", [MemoryStore, memory_store])
 def test_snapshot_ends_although_writes_are_faster(make: Any) -> None:
     store, numbers = make(lambda key: 5), cycle(range(3000))

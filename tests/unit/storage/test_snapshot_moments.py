@@ -93,6 +93,7 @@ async def test_snapshot_omits_an_unknown_outcome_that_was_resolved_while_it_was_
     assert cluster.held() == [b"95", b"80", b"125"]
 
 
+@pytest.mark.thorough
 async def test_snapshot_never_holds_half_of_a_replica_sync(tmp_path: Path) -> None:
     cluster = started(prepare=Simulation.give_disks)
     simulation, (*others, third) = cluster.simulation, cluster.names

@@ -122,6 +122,7 @@ def test_writes_replicated_in_order_all_apply_and_make_equal_stores(make_store: 
     check()
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 def test_writes_replicated_in_any_order_and_twice_make_equal_stores(make_store: MakeStore) -> None:
     @examples(make_store, 300)

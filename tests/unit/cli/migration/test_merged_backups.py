@@ -60,6 +60,7 @@ def late(ks: StoreKeyspace) -> None:
     raise_horizon(ks.store, redis_slot(b"collected"), ks.clock.next())
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(("behind", "ahead"), [("node1", "node2"), ("node2", "node1")])
 def test_an_older_backup_brings_no_deleted_key_back(tmp_path: Path, behind: str, ahead: str) -> None:
     back_up(tmp_path / behind / "20260101T000000.000Z", lambda ks: ks.put(b"of an earlier backup", b""))
@@ -130,6 +131,7 @@ def test_backups_of_two_clusters_are_refused(tmp_path: Path) -> None:
         read(tmp_path)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("kept", [{"founders": [1]}, {"peers_started_ms": {"wiped": 5}}])
 def test_gc_horizon_of_a_wiped_node_that_ran_alone_removes_no_key(
     tmp_path: Path, kept: dict[str, object]

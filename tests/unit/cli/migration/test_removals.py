@@ -54,6 +54,7 @@ def test_the_effect_is_that_of_the_command() -> None:
         assert values(rewritten(line, after(DATA))) == values(after(f"{DATA}; {line}")), line
 
 
+@pytest.mark.thorough
 def test_elements_of_other_clients_stay() -> None:
     for line in LINES:
         cluster = rewritten(line, after(f"{DATA}; LPUSH list own; RPUSH list own; ZADD zset 0 A 9 own"))

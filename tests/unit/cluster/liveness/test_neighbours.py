@@ -38,6 +38,7 @@ def far_key(cluster):
     return next(f"k{at}" for at in range(1000) if cluster.replicas("a1", f"k{at}")[0] == "a2")
 
 
+@pytest.mark.thorough
 def test_a_peer_that_is_not_a_neighbour_causes_no_sync_and_its_death_no_new_view():
     cluster = idle()
     coordinator = cluster._node("a1").coordinator

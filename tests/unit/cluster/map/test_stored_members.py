@@ -79,6 +79,7 @@ def test_a_node_with_old_data_that_runs_alone_deletes_no_keys_of_others(seeds):
     assert not cluster.logged("sync.dropped")
 
 
+@pytest.mark.thorough
 def test_old_data_is_no_quorum_until_another_node_is_met():
     cluster = on_disks()
     stop_around_writes(cluster)
@@ -95,6 +96,7 @@ def test_old_data_is_no_quorum_until_another_node_is_met():
     assert_whole(cluster)
 
 
+@pytest.mark.thorough
 def test_an_upgraded_node_makes_a_quorum_while_another_is_down():
     cluster = on_disks()
     fill(cluster, "a1")

@@ -33,6 +33,7 @@ def test_a_previous_owner_keeps_the_keys_that_the_new_one_could_not_store() -> N
     assert handoff.is_done
 
 
+@pytest.mark.thorough
 def test_a_previous_owner_keeps_the_keys_until_the_new_one_has_synced_them() -> None:
     story, wanted = with_an_added_node(), []
     taker = node(story, "a3")

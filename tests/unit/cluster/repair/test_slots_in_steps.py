@@ -146,6 +146,7 @@ def test_an_outdated_copy_loses_its_deleted_keys_in_steps(
     assert max(sizes) <= STEP
 
 
+@pytest.mark.sampled
 @pytest.mark.usefixtures("simulation")
 @pytest.mark.parametrize("has_parts", [True, False], ids=["in parts", "in one turn"])
 def test_outdated_copy_keeps_live_keys_if_the_gc_horizons_of_peers_differ(has_parts: bool) -> None:
@@ -265,6 +266,7 @@ def test_tombstones_go_in_steps_and_newer_writes_stay(simulation: Simulation) ->
     assert verify.verify(coordinator.store, slot)
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("drift", [0, 1])
 def test_the_verifier_ends_on_a_slot_that_changes_at_every_step(simulation: Simulation, drift: int) -> None:
     node = simulation.nodes[min(simulation.nodes)]

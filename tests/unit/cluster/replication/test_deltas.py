@@ -149,6 +149,7 @@ def test_digest_request_for_an_invalid_range_is_a_protocol_error(range_: tuple[i
         ranges.RangeReader(cells.PythonCells("set")).digests(range_)
 
 
+@pytest.mark.thorough
 def test_an_urgent_catch_up_fetches_whole_branches_only_while_few_differ() -> None:
     here, there = keyspace(MemoryStore(redis_slot)), keyspace(MemoryStore(redis_slot))
     there.hash_at(KEY).put([(b"f%d" % at, b"v" * 100) for at in range(40_000)])

@@ -98,6 +98,7 @@ def set_full(simulation: Simulation, name: str, *, is_full: bool) -> None:
     server.is_full = is_full
 
 
+@pytest.mark.thorough
 def test_node_whose_server_is_full_is_not_primary() -> None:
     simulation = cluster(1)
     set_full(simulation, NAMES[0], is_full=True)
@@ -244,7 +245,7 @@ def test_an_old_value_does_not_move_before_its_hint_arrives(racks: list[list[int
     assert b"old" not in set(held(simulation, away).values())
 
 
-@pytest.mark.sampled
+@pytest.mark.thorough
 @pytest.mark.parametrize("late", ["to it", "from it", "both", "never"])
 def test_a_returning_primary_waits_a_moment_for_the_link_that_brings_its_hints(late: str) -> None:
     simulation, key = cluster(1), b"{t}n"

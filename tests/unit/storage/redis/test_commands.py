@@ -150,6 +150,7 @@ def rounded(what: Any) -> Any:
     return kind, inside, expires_ms
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("family", FAMILIES)
 def test_random_commands_give_the_same_results_on_redis_as_in_memory(

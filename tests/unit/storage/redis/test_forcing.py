@@ -69,6 +69,7 @@ def test_full_redis_stores_writes_up_to_a_sixteenth_above_maxmemory(wire: SyncCo
         assert "OOM" in (node.store.health.failure or "")
 
 
+@pytest.mark.sampled
 def test_del_of_many_keys_on_a_full_redis_is_one_eval(wire: SyncConnection) -> None:
     node, keys = begun(wire), [b"{t}%d" % at for at in range(9000)]
     node.run(b"MSET", *[word for key in keys for word in (key, b"v")])

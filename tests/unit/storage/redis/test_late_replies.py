@@ -89,6 +89,7 @@ class History(RemoteNode):
             assert rounded(seen(self.other, key)) == rounded(expected(self.like.record(key))), key
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize(("limit", "most"), [("_KEYS_MAX", 1), ("_BYTES_MAX", 1), ("_KEYS_MAX", 1000)])
 def test_the_server_has_every_confirmed_write(wire, socket_path, monkeypatch, limit, most):
@@ -137,6 +138,7 @@ class OneKey(RemoteNode):
         super().fetch({b"k"})
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("add", [b"HSET", b"SADD", b"ZADD"])
 @pytest.mark.parametrize("cache_bytes", [1000, 64 << 20], ids=["small cache", "large cache"])

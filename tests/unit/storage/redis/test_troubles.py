@@ -268,6 +268,7 @@ def test_large_collections_are_written_to_redis_and_removed_with_their_slot(wire
     assert wire.ask("KEYS", b"*") == [b"foreign"]
 
 
+@pytest.mark.sampled
 @pytest.mark.slow
 def test_a_stream_entry_with_more_fields_than_lua_can_pass_is_stored(wire: SyncConnection) -> None:
     node, like = RemoteNode(wire), Node()

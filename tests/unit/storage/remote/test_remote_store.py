@@ -82,6 +82,7 @@ def test_replies_are_held_until_the_server_confirms_the_write() -> None:
     assert at_server(server) == packed((STAMP, b"1", 0, 0, None))
 
 
+@pytest.mark.thorough
 def test_commit_without_a_change_holds_back_no_replies() -> None:
     store, server = connected()
     fetch(store, server, KEY)

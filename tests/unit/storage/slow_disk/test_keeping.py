@@ -82,7 +82,7 @@ def test_no_turn_reads_much_of_a_large_body(has_core, read_in_turns, kind, words
     assert (disk.kept, disk.deferred.used, faults(store_of(simulation))) == ([], 0, [])
 
 
-@pytest.mark.sampled
+@pytest.mark.thorough
 @pytest.mark.usefixtures("read_in_turns")
 def test_a_copy_has_what_others_wrote_while_its_source_was_read(has_core):
     simulation = a_cluster([1, 1], has_core)

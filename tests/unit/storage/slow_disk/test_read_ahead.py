@@ -98,6 +98,7 @@ def test_ranges_of_elements_are_read_ahead(
     assert unread == []
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize(
     "words",
     [
