@@ -18,7 +18,7 @@ _TICKS_A_SECOND = os.sysconf("SC_CLK_TCK")
 
 
 class Entry(NamedTuple):
-    """A test, the import of a file of tests, or another check."""
+    """A test, the import of a file of tests, or another check. Its last entry counts."""
 
     part: str
     test: str
@@ -68,14 +68,14 @@ class Recorder:
         write(Entry(self._part, test, FAILED if has_failed else PASSED, round(used_s, 3)))
 
     def pytest_collectreport(self, report: pytest.CollectReport) -> None:
-        if report.nodeid.endswith(".py") and not hasattr(report, "node"):
+        if report.nodeid.endswith(".py"):
             self._note(report.nodeid, report.failed)
 
+    def pytest_runtest_logstart(self, nodeid: str) -> None:
+        """A test that ends its process, by a hang or a sanitizer, gets no later entry."""
+        write(Entry(self._part, nodeid, FAILED))
+
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
-        if hasattr(report, "node"):  # from a worker of xdist, which has noted it unless it has crashed
-            if report.when not in ("setup", "call", "teardown"):
-                write(Entry(self._part, report.nodeid, FAILED))
-            return
         self._has_failed |= report.failed
         if report.when == "teardown":
             self._note(report.nodeid, self._has_failed)
@@ -90,4 +90,5 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    config.pluginmanager.register(Recorder(config.getoption("part")))
+    if hasattr(config, "workerinput") or not config.getoption("numprocesses"):  # else its workers write
+        config.pluginmanager.register(Recorder(config.getoption("part")))

@@ -42,7 +42,17 @@ _NEEDS = {
     "node-clients": ("tests/integration/node/node_modules/.installed", "sh scripts/node.sh"),
 }
 """Where each program is, and the command that installs it. That does nothing if all is up to date."""
-_SMALL = ("cc", "curl", "faketime", "ip", "openssl", "redis-cli", "redis-server", "memcached", "python-clients")
+_SMALL = (
+    "cc",
+    "curl",
+    "faketime",
+    "ip",
+    "openssl",
+    "redis-cli",
+    "redis-server",
+    "memcached",
+    "python-clients",
+)
 LARGE = [name for name in _NEEDS if name not in _SMALL]
 """Only tests with the mark `thorough` may need these, so the short run does not install them."""
 INSTALL, EVERYTHING, SMALL_ONLY = "INSTALL_NEEDS", "1", "small"

@@ -2,6 +2,7 @@
 
 import os
 import shutil
+import signal
 import subprocess
 import sys
 import time
@@ -127,16 +128,14 @@ PARTS = (RUFF, MYPY, SANITIZED, SIMULATIONS, WITHOUT_CORE, INTEGRATION, OTHERS, 
 def shortened(part: Part) -> Part:
     """The part as the short run has it."""
     marks = _QUICK_ONES if part is WITHOUT_CORE else "not thorough"
-    return evolve(part, tests=["-m", marks, *part.tests], sizes=SHORTER, installs=needs.SMALL_ONLY)
+    name, tests = f"{part.name}, short", ["-m", marks, *part.tests]
+    return evolve(part, name=name, tests=tests, sizes=SHORTER, installs=needs.SMALL_ONLY)
 
 
 def failed_parts(entries: Iterable[Entry]) -> list[Part]:
     """The parts with just those tests that failed when they last ran, in any part with the same core."""
-    parts = {part.name: part for part in PARTS}
-    last = {}
-    for entry in entries:
-        if entry.outcome != LEFT_OUT:
-            last[entry.test, entry.part in (SANITIZED.name, WITHOUT_CORE.name) and entry.part] = entry
+    parts = {part.name: part for part in (*PARTS, *map(shortened, PARTS))}
+    last = {(one.test, parts[one.part].program): one for one in entries if one.outcome != LEFT_OUT}
     failed: dict[str, list[str]] = {}
     for entry in last.values():
         if entry.outcome == FAILED:
@@ -174,7 +173,7 @@ def run_whole(is_short: bool) -> list[Result]:
     """Run all parts, in two lanes."""
 
     def lane(parts: Iterable[Part], output: IO[str] = sys.stdout) -> list[Result]:
-        return [run(shortened(part) if is_short else part, output) for part in parts]
+        return [run(shortened(part) if is_short and part.is_pytest else part, output) for part in parts]
 
     computing = [MYPY, *[SANITIZED] * _CAN_SANITIZE, SIMULATIONS, WITHOUT_CORE]
     with TemporaryFile("a+", encoding="utf-8", errors="replace") as output, ThreadPoolExecutor() as pool:
@@ -215,6 +214,7 @@ def left_out(entries: Sequence[Entry]) -> list[str]:
 
 def main(*words: str) -> int:
     """Do what the head of `./test` says, and return the exit code."""
+    signal.signal(signal.SIGINT, signal.SIG_DFL)  # else the second lane would go on with its next part
     began_s = time.monotonic()
     if words == ("failed",):
         results = [run(part) for part in failed_parts(journal.read())]

@@ -10,7 +10,7 @@ from trio_dynomite.testing.sim_client import ErrorReply
 from trio_dynomite.testing.sim_cluster import SimCluster
 
 ONE = "DC_ONE"
-SEEDS = int(os.environ.get("SIM_SEEDS", "3"))
+SEEDS = max(1, int(os.environ.get("SIM_SEEDS", "100")) // 30)
 NODES = ["a1", "b1", "c1"]
 KEYS = [f"k{number}" for number in range(20)]
 

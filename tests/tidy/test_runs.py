@@ -60,6 +60,7 @@ def test_journal_has_each_outcome_and_the_time_of_child_processes(tmp_path, monk
     [
         ([], {"others": ["a"], "without core": ["a"]}),
         ([Entry("others", "a", LEFT_OUT)], {"others": ["a"], "without core": ["a"]}),
+        ([Entry("others, short", "a", FAILED)], {"others, short": ["a"], "without core": ["a"]}),
         ([Entry("chosen", "a", PASSED)], {"without core": ["a"]}),
         ([Entry("without core", "a", PASSED), Entry("others", "a", PASSED)], {}),
     ],
