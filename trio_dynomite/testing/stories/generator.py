@@ -243,7 +243,9 @@ class _Author:
         """All replicas lose data and go on. Then one gets a newer backup, which it may load again later."""
         stage, rng = self.stage, self.rng
         older, newer = f"{len(stage.backups) + 1}", f"{len(stage.backups) + 2}"
-        yield from (f"backup {older}", f"try-write {self._one(stage.serving)}", "settle", f"backup {newer}")
+        yield from (f"backup {older}", f"try-write {self._one(stage.serving)}", "settle")
+        # At rest, or the copy would call its last writes uncommitted, and roll them back (`tails.py`).
+        yield from ("load inf", "wait 1.5", f"backup {newer}", f"load {stage.load_gap_s}")
         if newer not in stage.backups:
             return
         yield f"try-write {self._one(stage.serving)}"
