@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 from attrs import define
 
-from trio_dynomite.membership.beacon import Beacon
+from trio_dynomite.membership.beacon import WORKING_SHARE, Beacon
 from trio_dynomite.network import beacon
 from trio_dynomite.network.sealing import Seal
 from trio_dynomite.testing.local import HOST, PATIENCE_S
@@ -51,14 +51,19 @@ def work(seconds: float) -> None:
         pass
 
 
+@pytest.fixture
+def look_s() -> float:
+    return LOOK_S
+
+
 @pytest.fixture(params=[True, False], ids=["native", "Python"])
-def node(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Iterator[Node]:
+def node(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch, look_s: float) -> Iterator[Node]:
     if not request.param:
         monkeypatch.setattr(beacon, "compiled", lambda module, name, instead: instead)
     with socket.socket(type=socket.SOCK_DGRAM) as own, socket.socket(type=socket.SOCK_DGRAM) as peer:
         peer.bind((HOST, 0))
         peer.setblocking(False)
-        busy: Any = SimpleNamespace(beacon=Beacon(LOOK_S, LOOK_S, MOST), on_tick=None)
+        busy: Any = SimpleNamespace(beacon=Beacon(look_s, look_s, MOST), on_tick=None)
         gossip: Any = SimpleNamespace(busy_datagram=lambda: (b"busy", [peer.getsockname()]))
         address_of: Callable[[str], str] = str
         with beacon.beacon_on(own, busy, gossip, Seal(SECRET, encrypts=False, strict=True), address_of):
@@ -78,8 +83,15 @@ def test_a_long_turn_is_announced_up_to_the_bound_and_the_next_one_again(node: N
         assert [seal.open(one) or stranger.open(one) for one in heard] == [None] * MOST
 
 
-def test_a_turn_that_only_waits_is_not_announced_for_long(node: Node) -> None:
+@pytest.mark.slow
+@pytest.mark.parametrize("look_s", [0.2])
+def test_a_turn_that_only_waits_is_not_announced_for_long(node: Node, look_s: float) -> None:
+    """The threads of earlier tests may still work in this process, and each such look rightly counts."""
+    before_s = time.process_time()
     node.tick()
-    time.sleep(20 * LOOK_S)
+    time.sleep(6 * look_s)
 
-    assert len(node.received()) < MOST  # the first look may still count the work before it
+    heard = node.received()
+
+    # The first look may still count the work before it.
+    assert len(heard) <= 1 + (time.process_time() - before_s) / (WORKING_SHARE * look_s)
