@@ -10,6 +10,7 @@ from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from glob import glob
+from pathlib import Path
 from tempfile import TemporaryFile
 from typing import IO
 
@@ -132,14 +133,28 @@ def shortened(part: Part) -> Part:
     return evolve(part, name=name, tests=tests, sizes=SHORTER, installs=needs.SMALL_ONLY)
 
 
+_BY_NAME = {part.name: part for part in (*PARTS, *map(shortened, PARTS))}
+
+
+def still_failed(entries: Iterable[Entry]) -> list[Entry]:
+    """The entries of the tests that failed when they last ran, in any part with the same core."""
+    last = {(one.test, _BY_NAME[one.part].program): one for one in entries if one.outcome != LEFT_OUT}
+    return [one for one in last.values() if one.outcome == FAILED]
+
+
+def exists(entry: Entry) -> bool:
+    """Whether a test still has its name. Otherwise, pytest would run none of the others either."""
+    file, *names = entry.test.partition("[")[0].split("::")
+    if not _BY_NAME[entry.part].is_pytest:
+        return True
+    return Path(file).exists() and (not names or f"def {names[-1]}(" in Path(file).read_text("utf-8"))
+
+
 def failed_parts(entries: Iterable[Entry]) -> list[Part]:
-    """The parts with just those tests that failed when they last ran, in any part with the same core."""
-    parts = {part.name: part for part in (*PARTS, *map(shortened, PARTS))}
-    last = {(one.test, parts[one.part].program): one for one in entries if one.outcome != LEFT_OUT}
-    failed: dict[str, list[str]] = {}
-    for entry in last.values():
-        if entry.outcome == FAILED:
-            failed.setdefault(entry.part, []).append(entry.test)
+    """The parts with just the tests that have `still_failed`."""
+    parts, failed = _BY_NAME, dict[str, list[str]]()
+    for entry in still_failed(entries):
+        failed.setdefault(entry.part, []).append(entry.test)
     return [
         evolve(parts[name], tests=tests, workers=min(parts[name].workers, 1))
         for name, tests in failed.items()
@@ -207,7 +222,7 @@ def left_out(entries: Sequence[Entry]) -> list[str]:
         "--- Left out, and run by ./test all:",
         f"{len(tests)} tests with the mark thorough: {', '.join(counts)}",
         f"among these, all that need {', '.join(needs.LARGE)}",
-        "the tests with the mark slow, without the native core",
+        "the second run of the tests with the mark slow, which is without the native core",
         f"longer searches than {' '.join(f'{name}={size}' for name, size in SHORTER.items())}",
     ]
 
@@ -217,21 +232,26 @@ def main(*words: str) -> int:
     signal.signal(signal.SIGINT, signal.SIG_DFL)  # else the second lane would go on with its next part
     began_s = time.monotonic()
     if words == ("failed",):
-        results = [run(part) for part in failed_parts(journal.read())]
+        results = [run(part) for part in failed_parts(filter(exists, still_failed(journal.read())))]
         if not results:
             print("No test failed when it last ran.")
     elif words in ((), ("all",), ("quick",)):
+        # A shorter run may leave out what has failed in a longer one.
+        earlier = [] if words == ("all",) else still_failed(journal.read())
         journal.PATH.unlink(missing_ok=True)
+        journal.write(*earlier)
         results = [run(RUFF), run(QUICK)] if words == ("quick",) else run_whole(is_short=not words)
-        entries = journal.read()
+        entries = journal.read()[len(earlier) :]
         print(*summary(results, entries, time.monotonic() - began_s), sep="\n")
         if not words:
             print(*left_out(entries), sep="\n")
+    elif words[0] in ("all", "quick", "failed"):
+        sys.exit(f"./test {words[0]} takes no arguments. To give some to pytest: ./test PATH ARGUMENT...")
     else:
         os.environ[needs.INSTALL] = needs.EVERYTHING
         os.execv(sys.executable, evolve(CHOSEN, tests=words).command())
     if failed := [result.part.name for result in results if not result.has_passed]:
-        print(f"Failed: {', '.join(failed)}. After a mend, ./test failed runs these tests again.")
+        print(f"Failed: {'; '.join(failed)}. After a mend, ./test failed runs these tests again.")
     return int(bool(failed))
 
 

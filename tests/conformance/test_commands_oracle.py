@@ -190,7 +190,6 @@ LEAVES = [name for name in SPECS if name.decode() not in {*SUBCOMMANDS, *OURS_AL
 ]
 
 
-@pytest.mark.sampled("RESP3")
 @pytest.mark.parametrize("name", LEAVES, ids=bytes.decode)
 def test_command_info_and_docs_have_valkeys_facts(valkey: Connection, resp: int, name: bytes) -> None:
     subcommands = [b"INFO", b"DOCS"]

@@ -55,6 +55,14 @@ def test_journal_has_each_outcome_and_the_time_of_child_processes(tmp_path, monk
     assert entries["passes"].cpu_s >= 0.25
 
 
+def test_renamed_or_deleted_test_is_not_run_again(monkeypatch):
+    monkeypatch.chdir(ROOT)
+    here = "tests/tidy/test_runs.py"
+    tests = [here, f"{here}::test_every_file_of_tests_is_in_a_part[1]", f"{here}::test_gone", "tests/gone.py"]
+
+    assert [runs.exists(Entry("others", test, FAILED)) for test in tests] == [True, True, False, False]
+
+
 @pytest.mark.parametrize(
     ("later", "failed"),
     [

@@ -36,7 +36,6 @@ def test_key_arguments_get_the_prefix_of_their_database(line: str, args: list[by
     assert named(lookup(request), request, 1, int)[1] == args
 
 
-@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize(
     "spec",

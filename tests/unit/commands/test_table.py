@@ -25,7 +25,6 @@ ABOUT_KEYS = {"watch", "move", "migrate", "ssubscribe", "sunsubscribe", "spublis
 """Commands that name keys, or what is placed like keys, and are answered by the session."""
 
 
-@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("spec", EVERY_SPEC, ids=lambda spec: spec.name)
 def test_table_finds_specs_by_any_case_and_by_subcommand(spec) -> None:  # type: ignore[no-untyped-def]

@@ -51,7 +51,6 @@ def read(role: str, data: bytes) -> tuple[Any, bytes]:
     return message, message.encoded()
 
 
-@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize(("role", "body", "meaning"), RECORDED, ids=range(len(RECORDED)))
 def test_released_frame_keeps_its_meaning_and_bytes(role: str, body: str, meaning: str) -> None:

@@ -29,7 +29,6 @@ def test_array_inline_and_empty_commands_are_read_from_one_piece() -> None:
     assert outcome([MIXED]) == (UNDERSTOOD, None)
 
 
-@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("at", range(1, len(MIXED)))
 def test_requests_are_read_wherever_the_stream_is_split(at: int) -> None:

@@ -58,7 +58,6 @@ TAMPERING = [
 ]
 
 
-@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("script", TAMPERING)
 def test_script_cannot_change_the_lua_environment_of_the_next_script(node: Node, script: str) -> None:
