@@ -1,4 +1,4 @@
-"""Programs that tests need beside `.venv`. Under `./test`, the first test that needs one installs it.
+"""Programs that only some tests need. Under `./test`, the first test that needs one installs it.
 
 A test calls `need("memcached")`, or has the mark `needs("memcached")`.
 """
@@ -38,6 +38,7 @@ _NEEDS = {
     "rclone": (".servers/rclone/bin/rclone", "sh scripts/conda.sh rclone rclone"),
     "redis8": (".servers/redis-server/bin/redis-server", "sh scripts/servers.sh"),
     "valkey-server": (".servers/valkey-server/bin/valkey-server", "sh scripts/servers.sh"),
+    "playwright": (".venv/bin/playwright", "sh scripts/group.sh browser"),
     "python-clients": (".venv-clients/bin/python", "VENV=.venv-clients sh scripts/venv.sh clients"),
     "node-clients": ("tests/integration/node/node_modules/.installed", "sh scripts/node.sh"),
 }
@@ -66,9 +67,13 @@ def need(name: str) -> str:
     return _found(name) or missing(f"{name} is not installed: {_NEEDS[name][1]}")
 
 
+def is_in_ci() -> bool:
+    return _ENVIRONMENT.get("CI") == "true"
+
+
 def missing(reason: str) -> NoReturn:
     """Skip the test, which pytest's summary tells. In continuous integration, fail."""
-    if _ENVIRONMENT.get("CI") == "true":
+    if is_in_ci():
         pytest.fail(reason)
     pytest.skip(reason)
 

@@ -3,11 +3,11 @@
 import json
 from binascii import crc_hqx
 from collections.abc import Callable, Iterator
+from importlib import import_module, invalidate_caches
 from pathlib import Path
 from typing import Any
 
 import pytest
-from playwright import sync_api as playwright
 
 from tests.needs import need
 from tests.unit.cli.documents import document, down, hint, node, warm_up
@@ -26,7 +26,9 @@ pytestmark = [pytest.mark.integration, pytest.mark.thorough]
 @pytest.fixture(scope="module")
 def browser() -> Iterator[Any]:
     chromium, options = need("chromium"), ["--no-sandbox", "--disable-gpu", "--disable-software-rasterizer"]
-    with playwright.sync_playwright() as started:
+    need("playwright")
+    invalidate_caches()  # it may just have been installed
+    with import_module("playwright.sync_api").sync_playwright() as started:
         browser = started.chromium.launch(executable_path=chromium, args=options)
         yield browser
         browser.close()
