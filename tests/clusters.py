@@ -28,6 +28,9 @@ class PatientCluster(LocalCluster):
         }
         if merged.get("storage", {}).get("engine") == "memcached":
             need("memcached")
+        if merged.get("storage", {}).get("engine") in ("rocksdb", "redis"):
+            # By default, backups go to the working directory, which is the checkout.
+            merged["rocksdb"] = {"backup_path": str(self.directory / "backups"), **merged.get("rocksdb", {})}
         super().configure(merged)
 
     def start(self, timeout_s: float = PATIENCE_S) -> None:

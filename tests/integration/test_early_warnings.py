@@ -56,6 +56,7 @@ def test_backup_waits_for_a_busy_node_that_its_peers_take_for_down_but_not_for_a
         rows = [line.split("\t") for line in command.finish().stdout.splitlines()[1:]]
 
     assert [(row[1], row[-1]) for row in rows] == [("true", ""), ("true", ""), ("false", "it is down")]
+    assert {path.name for path in (cluster.directory / "backups").iterdir()} == {first.name, busy.name}
 
 
 def test_a_disk_that_is_nearly_full_is_a_warning(make_cluster):
