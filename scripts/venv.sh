@@ -15,6 +15,7 @@ if [ $# -gt 0 ]; then versions="${VERSIONS:-locked}"; fi
 wanted="$(cat pyproject.toml scripts/venv.sh scripts/versions.* | cksum) $PWD $versions"
 core="$(cat hatch_build.py trio_dynomite/native/*.pyx trio_dynomite/native/*.px[di] | cksum)"
 unfinished="$venv/.unfinished"
+began="$venv/.began"
 missing=trio_dynomite/native/missing.txt
 
 # Where the core could not be compiled, the compiler or the headers may have been installed since.
@@ -24,15 +25,34 @@ tools() {
     fi
 }
 
-# pip is quiet, and takes up to a minute: say how far it is.
+count() {
+    ls -d "$@" 2>/dev/null | wc -l
+}
+
+# hatch_build.py compiles in a temporary directory beside the sources. An older one is left from an interrupted run.
+progress() {
+    work=$(find trio_dynomite/native -type d -name 'tmp*' -newer "$began" 2>/dev/null || true)
+    if [ -z "$work" ]; then
+        echo "pip fetches and installs packages"
+    elif [ "$(count "$work"/*.so)" -eq 0 ]; then
+        echo "translating the native core to C"
+    else
+        echo "compiling the native core, module $(count "$work"/*.so) of up to $(count trio_dynomite/native/*.pyx)"
+    fi
+}
+
+# pip is quiet: say how far it is.
 tell() {
+    seconds=0
     while sleep 10 >/dev/null 2>&1 && kill -0 $$ 2>/dev/null; do
-        echo "  still at it: $(ls -d "$venv"/lib/python*/site-packages/*.dist-info 2>/dev/null | wc -l) packages" >&2
+        seconds=$((seconds + 10))
+        echo "  $seconds s: $(progress)" >&2
     done
 }
 
 install() {
     export PIP_CONSTRAINT="$venv/versions.txt" PIP_BUILD_CONSTRAINT="$venv/versions.txt"
+    touch "$began"
     tell &
     teller=$!
     result=0
@@ -80,7 +100,10 @@ else
         make_venv
     fi
     touch "$unfinished"
-    echo "Installing trio-dynomite and what it needs into $venv; this takes a minute, once" >&2
+    echo "Installing trio-dynomite and what it needs into $venv" >&2
+    if [ "${TRIO_DYNOMITE_NATIVE-}" != 0 ]; then
+        echo "The first time, this compiles the native core, and takes about two minutes on two cores" >&2
+    fi
     "$venv/bin/python" scripts/versions.py "$versions" "$@" > "$venv/versions.txt"
     if [ "$versions" = newest ]; then
         export PIP_UPGRADE=1 PIP_UPGRADE_STRATEGY=eager
