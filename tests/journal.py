@@ -13,7 +13,7 @@ from typing import NamedTuple
 import pytest
 
 PATH = Path(__file__).parents[1] / "build" / "journal.jsonl"
-PASSED, FAILED, LEFT_OUT = "passed", "failed", "left out"
+PASSED, FAILED, LEFT_OUT, GONE = "passed", "failed", "left out", "gone"
 _TICKS_A_SECOND = os.sysconf("SC_CLK_TCK")
 
 

@@ -4,8 +4,7 @@ import fcntl
 import subprocess
 from pathlib import Path
 
-import pytest
-
+from tests import needs, time_limit
 from trio_dynomite.testing.local import LocalNode
 
 FIRST, SECOND, THIRD, LATEST = "538522e", "6469675", "58b0701a", "8c852b09"
@@ -36,8 +35,12 @@ def _git(*words: str) -> subprocess.CompletedProcess[bytes]:
 
 
 def code_of(commit: str) -> Path:
-    """The directory with the package of a release. Skips the test if there is none."""
-    return check_out(commit) or pytest.skip(f"commit {commit} is not in this checkout")
+    """The directory with the package of a release. Without it, the test cannot run."""
+    if needs.is_in_ci() and not check_out(commit):  # whose clones are often shallow
+        with open(__file__, "rb") as lock, time_limit.lifted():
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            _git("fetch", "--unshallow")
+    return check_out(commit) or needs.missing(f"commit {commit} is not in this clone: git fetch --unshallow")
 
 
 def run_released(node: LocalNode, directory: Path) -> None:

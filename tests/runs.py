@@ -17,7 +17,7 @@ from typing import IO
 from attrs import evolve, field, frozen
 
 from tests import journal, needs
-from tests.journal import FAILED, LEFT_OUT, PASSED, Entry
+from tests.journal import FAILED, GONE, LEFT_OUT, PASSED, Entry
 
 SHORTER = {
     "TIMES_EXAMPLES": "0.1",
@@ -184,6 +184,27 @@ def run(part: Part, output: IO[str] = sys.stdout) -> Result:
     return Result(part, not status, time.monotonic() - began_s, usage.ru_utime + usage.ru_stime)
 
 
+def gone_cases(part: Part) -> list[str]:
+    """Those of a part's tests whose parameters no longer have that id."""
+    cases = [test for test in part.tests if "[" in test]
+    if not cases:
+        return []
+    functions = sorted({case.partition("[")[0] for case in cases})
+    command = evolve(part, tests=["--collect-only", "-q", *functions], workers=0).command()
+    listed = subprocess.run(command, env={**part.sizes, **os.environ}, capture_output=True, text=True)
+    known = set(listed.stdout.splitlines())
+    return [] if listed.returncode else [case for case in cases if case not in known]  # the run tells why
+
+
+def run_again(part: Part, output: IO[str] = sys.stdout) -> Result:
+    """Run a part of `failed_parts`. A case may only have a new id, so all cases replace one that is gone."""
+    gone = gone_cases(part)
+    tests = dict.fromkeys([test.partition("[")[0] if test in gone else test for test in part.tests])
+    result = run(evolve(part, tests=[*tests]), output)
+    journal.write(*[Entry(part.name, case, GONE) for case in gone])
+    return result
+
+
 def run_whole(is_short: bool) -> list[Result]:
     """Run all parts, in two lanes."""
 
@@ -232,7 +253,7 @@ def main(*words: str) -> int:
     signal.signal(signal.SIGINT, signal.SIG_DFL)  # else the second lane would go on with its next part
     began_s = time.monotonic()
     if words == ("failed",):
-        results = [run(part) for part in failed_parts(filter(exists, still_failed(journal.read())))]
+        results = [run_again(part) for part in failed_parts(filter(exists, still_failed(journal.read())))]
         if not results:
             print("No test failed when it last ran.")
     elif words in ((), ("all",), ("quick",)):
