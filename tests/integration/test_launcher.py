@@ -140,7 +140,6 @@ def test_stop_during_start_prints_no_traceback(launch: Launch, after_s: float) -
     assert "Traceback" not in node.text()
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("behaviour", "code", "said"),
     [

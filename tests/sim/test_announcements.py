@@ -303,7 +303,6 @@ def test_a_message_waits_for_other_datacenters_at_the_highest_level(text: str) -
     assert found == [[1]] * 4
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize("text", [WRITE_AND_PUBLISH, CROSS_SHARD])
 def test_a_message_is_dropped_if_another_datacenter_does_not_answer(text: str) -> None:
     cluster = SimCluster.started("a1 b1 c1 x1 y1")
@@ -347,7 +346,6 @@ def test_a_script_without_a_quorum_publishes_nothing(cluster: SimCluster) -> Non
 # After a failed write
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(
     "store", [*STORES, "GET JOB; SET QUEUE:x 1; SET JOB 1", "CLIENT REPLY SKIP; SET JOB 1"]
 )
@@ -395,7 +393,6 @@ def test_a_push_does_not_outlive_a_write_to_its_own_primary(
     assert cluster.ask(HERE, f"EXISTS {job} {{{job}}}") == (0 if level == ONE else 2)
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize("is_noticed", [False, True])
 @pytest.mark.parametrize("first", ["DBSIZE", "GET JOB; KEYS *", "PING; DBSIZE", "FLUSHALL"])
 def test_a_transaction_in_steps_announces_no_failed_write(
@@ -416,7 +413,6 @@ def test_a_transaction_in_steps_announces_no_failed_write(
     assert failures(cluster)
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize("first", ["PING", "CLIENT SETNAME a"])
 def test_a_message_behind_writes_that_get_unknown_together_is_refused(
     cluster: SimCluster, first: str
@@ -472,7 +468,6 @@ def test_a_scripts_own_error_is_no_failure_of_the_cluster(cluster: SimCluster) -
     assert failures(cluster) == 0
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize("first", ["GET JOB", "RPUSH JOB x", "SET QUEUE:a x; HSET QUEUE:a f v"])
 def test_a_push_runs_behind_a_failed_read_or_push_or_an_error_of_a_command(
     cluster: SimCluster, first: str

@@ -21,7 +21,6 @@ def test_a_write_that_is_still_on_its_way_from_another_datacenter_is_fetched(sto
     assert cluster.connect("c1", "DC_ONE").ask("GET key") == "acknowledged"
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("nodes", "dead", "obstacle", "unreachable"),
     [

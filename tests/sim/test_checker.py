@@ -29,7 +29,6 @@ def test_failing_story_shrinks_to_the_step_that_loses_the_keys():
     assert shrink(story, play(story).kind).steps == ("kill",)
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("steps", "words"),
     [

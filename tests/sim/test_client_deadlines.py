@@ -29,7 +29,6 @@ def with_deadline(cluster: SimCluster, in_ms: int) -> SimClient:
     return client
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize("primary", ["a1", "b1"], ids=["at the primary", "forwarded"])
 @pytest.mark.parametrize(("pause_s", "runs"), [(0.4, True), (0.9, False)])
 def test_a_write_runs_only_before_its_deadline(
@@ -46,7 +45,6 @@ def test_a_write_runs_only_before_its_deadline(
         assert (isinstance(replies[-1], ErrorReply), client.ask(f"EXISTS {key}")) == (not runs, runs), write
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(("pause_s", "runs"), [(0.4, True), (1.1, False)])
 def test_a_forwarded_flush_or_blocking_command_runs_only_before_its_deadline(
     cluster: SimCluster, pause_s: float, runs: bool

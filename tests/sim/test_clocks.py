@@ -37,7 +37,6 @@ def lead_ms(cluster: SimCluster, node: str) -> int:
     return int(info["master_repl_offset"]) - int(info["server_time_usec"]) // 1000
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize("jump_s", [HOUR_S, -HOUR_S, 3])
 def test_a_node_whose_clock_jumps_is_no_primary_until_the_clock_is_corrected(jump_s: int) -> None:
     cluster = with_strict_clocks()

@@ -30,7 +30,6 @@ def counts(cluster: SimCluster, read: str, level: str = ONE) -> list[int]:
     return [int(cluster.ask(node, read, level=level)) for node in (EAST, WEST)]
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("before", "increment", "read"),
     [
@@ -77,7 +76,6 @@ def test_increments_after_an_expiry_add_up_if_one_before_it_was_unseen(
     assert counts(cluster, read) == [3, 3]
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("steps", "end", "read"),
     [

@@ -70,7 +70,6 @@ def test_conflicts_are_counted_and_other_concurrent_writes_are_not(is_cut: bool)
     assert "'key': 'k'" in cluster.logged("write.discarded")[0]
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize("expires_twice", [False, True])
 @pytest.mark.parametrize(("count", "read"), [("INCR k", "GET k"), ("HINCRBY k f 1", "HGET k f")])
 def test_increments_after_an_expiry_add_up_or_are_a_conflict(

@@ -13,7 +13,6 @@ SIX = "a1 a2 b1 b2 c1 c2"
 TXN_COORDINATOR = "b1"
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("push", "take"),
     [
@@ -136,7 +135,6 @@ FIRST = [("MSETNX almond 1 beet 1", True), ("BLPOP almond beet 0", False), ("WAI
 """Requests, and whether what follows them still runs."""
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize("is_one_piece", [True, False])
 @pytest.mark.parametrize(("first", "runs"), FIRST)
 def test_commands_run_after_their_client_has_left_unless_it_is_blocked(

@@ -17,7 +17,6 @@ BOTH = ("MULTI", "INCR almond", "INCR beet", "EXEC")
 TRANSFER = ["EVAL", "redis.call('DECR', KEYS[1]) return redis.call('INCR', ARGV[1])", "1", "almond", "beet"]
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("nodes", "primaries"), [("a1 b1 c1", "a1 c1 b1"), (SIX, "b1 b2 a1"), ("a1 a2 a3", "a1 a3 a2")]
 )
@@ -77,7 +76,6 @@ def test_watch_sees_writes_at_the_primary_and_at_the_transaction_coordinator() -
     assert client.ask("WATCH almond beet", *BOTH) == [4, 3]
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize("then", ["PING", "WATCH cocoa", "WATCH almond", "UNWATCH"])
 def test_failed_watch_aborts_the_transaction_until_it_is_repeated(then: str) -> None:
     cluster = SimCluster.started()

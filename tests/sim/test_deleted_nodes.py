@@ -109,7 +109,6 @@ def test_a_wiped_node_learns_of_deleted_replicas_and_remembers_them() -> None:
     )
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(("nodes", "listed"), [("a1 b1", "b1"), ("a1 b1 c1 d1", "c1 d1")])
 def test_deleted_voters_that_have_no_writes_of_their_own_need_no_accepted_loss(
     nodes: str, listed: str

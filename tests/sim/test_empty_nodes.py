@@ -9,7 +9,6 @@ LONG_S = 5
 """Longer than `timeouts.warm_up`."""
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(("silence", "end"), [("isolate b1", "heal"), ("pause", "resume")])
 @pytest.mark.parametrize("nodes", ["a1 b1", "a1 b1 c1"])
 def test_an_empty_node_does_not_serve_before_a_peer_answers(nodes: str, silence: str, end: str) -> None:
@@ -45,7 +44,6 @@ def test_an_empty_node_waits_for_the_replicas_of_its_own_ranges() -> None:
     )
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize("down_after_s", [1.0, 30.0])
 @pytest.mark.parametrize(("end", "keys"), [("resume a1", "all"), ("kill a1", "none")])
 def test_two_empty_nodes_wait_for_the_replica_that_hangs(end: str, keys: str, down_after_s: float) -> None:
@@ -201,7 +199,6 @@ def test_two_nodes_with_damaged_snapshots_wait_for_the_third_and_rejoin_its_clus
     assert cluster_id.strip("0")
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("way", "keys"), [("start b1", "all"), ("accept-loss a1; wait 4", "none"), ("lose b1 c1; start", "none")]
 )

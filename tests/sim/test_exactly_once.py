@@ -159,7 +159,6 @@ def test_a_new_owner_waits_for_the_last_writes_of_a_slow_previous_one():
     assert {type(reply) for reply in replies} == {int}, [one for one in replies if isinstance(one, str)]
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(("command", "reply"), [("INCR", 1), ("EXISTS", 0)])
 def test_a_request_that_reaches_its_node_just_after_a_cut_is_not_refused_for_lack_of_replicas(command, reply):
     cluster, key, _ = six_nodes()

@@ -119,7 +119,6 @@ def test_a_copy_under_another_cluster_name_knows_no_members():
     )
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize("way", ["it starts", "the loss is accepted", "all are damaged"])
 def test_nodes_with_damaged_snapshots_wait_for_a_stopped_seed(way):
     cluster = SimCluster.started(seeds="a1 b1 c1", storage="disk", settings=COLLECTING)

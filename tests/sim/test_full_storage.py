@@ -154,7 +154,6 @@ def test_a_transaction_that_only_reads_needs_no_room(state: str, level: str) -> 
         assert cluster.ask(name, "MULTI", "GET k", "STRLEN k", "EXEC", level=level) == [None, 0]
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(("state", "outcome"), [("failing", "MISCONF"), ("below reserve", "OK")])
 def test_a_flush_is_refused_only_if_it_cannot_be_stored(state: str, outcome: str) -> None:
     assert cluster_with(state, ALL).ask("a1", "FLUSHALL", level="DC_ONE").split()[0] == outcome
@@ -269,7 +268,6 @@ def test_a_refusal_for_a_full_disk_counts_as_failed_on_the_node_that_was_asked()
     assert [cluster.metric(name, 'failed_total{error="MISCONF"}') for name in cluster.nodes] == [1, 1, 1]
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("state", "full", "down"),
     [("below reserve", "b1 c1", ""), ("short", "b1 c1", ""), ("below reserve", "b1", "c1")],

@@ -123,7 +123,6 @@ def test_a_majority_that_may_have_the_only_copies_of_writes_is_forgotten_only_by
     story.then("read a1")
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize("far", ["x1", "x1 y1 z1"])
 def test_a_datacenter_that_has_stopped_in_order_is_forgotten_only_by_force(far: str) -> None:
     cluster = with_tokens(f"a1 a2 {far}", storage="disk")

@@ -35,7 +35,6 @@ def write_and_read(cluster: SimCluster, node: str, level: str, reason: str, surv
         assert (write, read, kept) == ("OK", value, [value] * len(survivors))
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(("racks", "has_core"), [(1, True), (2, False), (3, True), (3, False), (5, True)])
 def test_each_level_needs_its_number_of_replicas_in_one_datacenter(racks: int, has_core: bool) -> None:
     # The first rack has two nodes, so that one is left that can be asked when no replica is.

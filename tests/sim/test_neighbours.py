@@ -136,7 +136,6 @@ def test_a_wrong_clock_is_found_with_few_neighbours(nodes):
     assert [node for node in cluster.nodes if cluster.info(node)["clock_is_off"] == "1"] == ["a1"]
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize("command", ["DBSIZE", "FLUSHALL"])
 def test_commands_on_all_keys_ask_all_nodes_at_once(command):
     cluster = idle("a1 a2 a3 a4")

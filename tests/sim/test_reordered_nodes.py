@@ -224,7 +224,6 @@ def test_an_empty_cluster_serves_after_one_wrong_file_was_corrected() -> None:
     assert cluster.ask_each("a1", ["GET a", "GET b"], level="DC_ONE") == [None, None]
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(("nodes", "serves"), [("a1 b1", False), ("a1 a2", True)])
 def test_a_copy_of_a_cluster_under_another_name_serves_only_with_all_its_ranges(
     nodes: str, serves: bool

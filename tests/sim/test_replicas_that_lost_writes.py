@@ -28,7 +28,6 @@ def test_a_replica_that_restarts_in_memory_makes_no_quorum_before_it_has_read_th
     story.then("wait 0.5; kill a1; wait 0.5; read b1 c1")
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize("way", ["kill a1; heal; wait 2", "accept-loss b1; wait 4"])
 def test_a_replica_that_restarts_in_memory_counts_when_there_is_nothing_to_wait_for(way: str) -> None:
     check(f"{ONLY_A1_HAS_WRITES}; {way}; expect-keys c1 all DC_QUORUM; end", storage="memory")

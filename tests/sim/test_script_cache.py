@@ -27,7 +27,6 @@ def cluster() -> SimCluster:
     return SimCluster.started()
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize("keys", [["almond"], ["beet"], ["cocoa"], ["almond", "beet"]], ids=" ".join)
 def test_evalsha_finds_a_script_loaded_earlier_in_its_pipeline_or_transaction(
     cluster: SimCluster, keys: list[str]

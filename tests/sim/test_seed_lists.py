@@ -145,7 +145,6 @@ def test_a_backup_that_knows_no_other_node_is_no_quorum_while_its_seeds_are_stop
     )
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("seeds", "verdict"), [("a1,c1,d1", "expect-refused a1 cluster.seeds"), ("a1,b1", "read a1")]
 )
@@ -202,7 +201,6 @@ def test_a_node_that_is_its_own_only_seed_says_so_once_there_are_others():
     assert only_seeds(cluster) == ["a1"]
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize("seeds", ["", "a1", "a1 a2", "a1 b1"])
 def test_the_processes_of_one_machine_are_no_seeds_for_each_other(seeds):
     cluster = SimCluster("a1 a2 b1", seeds=seeds, storage="disk")

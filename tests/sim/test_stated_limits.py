@@ -35,7 +35,6 @@ def test_flush_deletes_all_keys_of_a_slot_that_needs_several_loop_iterations() -
     assert cluster.connect("a1").pipeline("FLUSHALL", "DBSIZE") == ["OK", 0]
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(("limit", "refuses"), [(150_000, True), (300_000, False)])
 def test_a_rack_with_fewer_nodes_needs_larger_limits_under_a_volatile_policy(limit, refuses):
     settings = {"limits.max_memory": 150_000, "limits.max_memory_policy": "volatile-lru"}

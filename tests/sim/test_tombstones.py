@@ -66,7 +66,6 @@ def test_an_emptied_collection_is_forgotten_before_its_expiry_time(nodes: str) -
         assert (new, kept > 8000) == (-1, True)
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize("fault", ["isolate", "pause", "kill"])
 def test_tombstones_wait_for_a_replica_that_is_down(fault: str) -> None:
     cluster = SimCluster.started(settings=COLLECTING)

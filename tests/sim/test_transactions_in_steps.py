@@ -84,7 +84,6 @@ def test_watch_guards_a_flushall_after_keys_in_its_transaction(cluster: SimClust
     assert (replies[-1], cluster.ask("a1", f"GET {A}")) == (None, "1")
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize("first", [["FUNCTION FLUSH"], ["PING", "FLUSHALL"]])
 def test_a_transaction_writes_nothing_behind_a_step_that_has_failed(first: list[str]) -> None:
     cluster = SimCluster.started("a1 b1 b2 c1 c2")

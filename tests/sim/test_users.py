@@ -79,7 +79,6 @@ def test_a_user_that_is_deleted_after_a_reload_on_a_starting_node_stays_deleted(
     assert accepted(cluster) == ["", "", ""]
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("how", "first", "last"),
     [
@@ -175,7 +174,6 @@ def test_node_that_was_cut_off_brings_no_old_password_back() -> None:
     assert accepted(cluster) == ["third", "third", "second"]
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize("last", ["third", None])
 @pytest.mark.parametrize("was_changed", [False, True])
 def test_acl_setuser_that_would_spread_the_old_files_user_is_refused(

@@ -42,7 +42,6 @@ def test_drain_waits_for_a_new_owner_only_if_no_other_node_has_its_slots(nodes, 
     assert left_behind(coordinator) == behind
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(("nodes", "ends"), [("a1 b1 c1", True), ("a1 c1", False)])
 def test_an_endless_comparison_delays_a_drain_only_for_the_last_copy(nodes, ends):
     cluster, coordinator = with_keys(nodes, settings={"repair.rate": 1})

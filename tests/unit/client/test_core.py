@@ -406,7 +406,6 @@ def test_writes_stay_in_the_datacenter_if_only_connections_end(second) -> None:
     assert not second.writes_far()
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(("connect_s", "is_far"), [(0.35, False), (10.0, True)])
 def test_writes_wait_for_a_slow_datacenter_until_it_is_silent(second, connect_s, is_far, monkeypatch) -> None:
     monkeypatch.setattr(InSecondDatacenter, "connect_s", connect_s)

@@ -217,7 +217,6 @@ def test_transactions_are_copied_to_the_second_cluster_and_traced(db: Any) -> No
     assert found == [("MULTI", None), ("PIPELINE", "WRONGTYPE"), ("BLPOP", None)]
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize("how", ["transaction", "script", "rename"])
 def test_dual_write_with_several_keys_stays_in_order_with_the_writes_to_each_key(db: Any, how: str) -> None:
     with FakeCluster() as second, Dynomite.from_url(second.url, level="DC_QUORUM", timeout=60) as other:

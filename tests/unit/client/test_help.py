@@ -74,7 +74,6 @@ def urls() -> Iterator[dict[str, str]]:
         yield {"dyno://db1,db2": cluster.url, "dyno://new1,new2": second.url}
 
 
-@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("thing", WITH_EXAMPLES, ids=lambda one: f"{one.__module__}.{one.__name__}")
 def test_example_prints_what_it_shows(thing: Any, urls: dict[str, str]) -> None:

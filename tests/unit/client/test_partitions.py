@@ -16,7 +16,6 @@ def cut_off(cluster: FakeCluster, name: str) -> None:
     cluster._run_in_thread(lambda: (cluster._cluster.simulation.isolate([name]), cluster._cluster.run_for(5)))
 
 
-@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize(("is_connected", "region"), [(True, ""), (False, ""), (True, "us-east-1")])
 def test_client_leaves_its_nearest_node_when_that_is_cut_off(

@@ -133,7 +133,6 @@ def by_turns(cluster: Simulation, count: int) -> list[bytes]:
     return [next(key for key in keys if primary_of(cluster, key) == NODES[at % 3]) for at in range(count)]
 
 
-@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("push", "pop"),

@@ -188,7 +188,6 @@ def test_busy_transaction_coordinator_obeys_the_deadline_of_the_client(left_s: f
     assert cluster.client(cluster.txn_coordinator, QUORUM)("EXISTS $c") == runs
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(("request_", "locks"), [(CLEAN, JOBS), (["MSETNX", *map(str, range(4 * JOBS))], 0)])
 def test_request_on_too_many_keys_is_refused_before_it_exceeds_the_limit(
     request_: list[str], locks: int, monkeypatch: pytest.MonkeyPatch

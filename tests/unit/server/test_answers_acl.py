@@ -260,7 +260,6 @@ TOO_MANY = b"-ERR Protocol error: unauthenticated multibulk length\r\n"
 TOO_LONG = b"-ERR Protocol error: unauthenticated bulk length\r\n"
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("sent", "said"),
     [

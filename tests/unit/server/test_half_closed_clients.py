@@ -25,7 +25,6 @@ def test_half_closed_client_gets_its_pending_replies(request_: str, is_answered:
     assert client.connection.is_open is not is_answered
 
 
-@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("request_", ["BLPOP $a 0", "BLPOP $b $a 0", "BLMOVE $a $b LEFT LEFT 0"])
 @pytest.mark.parametrize("has_element", [True, False])

@@ -39,7 +39,6 @@ def primaries(cluster: SimCluster, node: str) -> list[str]:
     return [f"{host}:{port}" for first, last, (host, port, *_), *_ in rows for _ in range(first, last + 1)]
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(("nodes", "minority"), [(THREE, "a1"), (SIX, "a1"), (SIX, "a1 a2")])
 def test_a_cut_off_node_sends_its_clients_to_the_nodes_that_took_over(nodes: str, minority: str) -> None:
     cluster = started(nodes)
@@ -145,7 +144,6 @@ def test_clients_stay_if_no_majority_can_be_elsewhere(nodes: str, dead: str, sil
     assert state(cluster, "a1") == "fail"
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(("nodes", "unreached"), [(THREE, "b1"), (SIX, "b1 c1"), (THREE, "")])
 def test_a_node_that_reaches_a_majority_of_some_keys_keeps_its_clients(nodes: str, unreached: str) -> None:
     cluster = started(nodes)

@@ -385,7 +385,6 @@ def test_replicaof_lastsave_waitaof_and_memory_commands_return_true_values(
     assert client("MEMORY", "PURGE") == b"OK"
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("name", "value", "error"),
     [

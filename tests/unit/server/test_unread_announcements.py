@@ -35,7 +35,6 @@ def words_of(replies: list[Any]) -> list[str]:
     return [text.removeprefix("EXECABORT Transaction discarded because of: ").split(" ")[0] for text in texts]
 
 
-@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("early", "late"),

@@ -288,7 +288,6 @@ def test_damage_of_a_rocksdb_is_remembered_after_a_restart(tmp_path: Path) -> No
     assert found == ["", "Corruption"]
 
 
-@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("durability", ["always", "none"])
 @pytest.mark.parametrize("fault", ["none", "torn end", "flipped bit", "cut", "deleted"])

@@ -117,7 +117,6 @@ READERS: dict[str, Callable[[RocksStore], object]] = {
 }
 
 
-@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("name", READERS)
 def test_background_scans_do_not_hold_all_values_of_a_slot_in_memory(name: str) -> None:

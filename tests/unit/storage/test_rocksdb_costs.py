@@ -136,7 +136,6 @@ def subject(filled: Callable[[str], str], kind: str) -> Iterator[Subject]:
         subject.store.close()
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(("name", "kind"), [(name, one[0]) for name, one in OPERATIONS.items()])
 def test_write_to_a_large_collection_needs_bounded_rocksdb_io(subject: Subject, name: str, kind: str) -> None:
     _, words = OPERATIONS[name]
@@ -162,7 +161,6 @@ GROUPED: dict[str, list[bytes]] = {
 }
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize("kind", ["groups"])
 @pytest.mark.parametrize("name", GROUPED)
 def test_change_of_a_consumer_group_with_many_pending_entries_writes_few_bytes(

@@ -122,7 +122,6 @@ def test_restart_on_a_full_disk_keeps_the_writes_from_before_it_filled(subject: 
     assert subject.values() == {b"a": b"1"}
 
 
-@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("count", [3, MANY])
 @pytest.mark.parametrize("is_full_before", [True, False])

@@ -55,7 +55,7 @@ def taken(ks, read):
     return reply.value.take()[1]
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize(("kind", "read"), READS)
 def test_a_long_reply_shows_the_moment_of_its_command(kind, read):
     replies = []

@@ -127,7 +127,6 @@ def test_collections_of_the_released_version_are_packed_when_they_are_written(pa
     store.close()
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize("kind", KINDS)
 def test_a_collection_is_one_value_up_to_128_elements(path: str, kind: str) -> None:
     store = opened(path, USUAL)

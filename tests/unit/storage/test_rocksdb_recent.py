@@ -23,7 +23,6 @@ def store(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[RocksStore
     store.close()
 
 
-@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("size", [1000, 2 * CACHE])
 def test_cached_hash_fields_count_towards_the_cache_limit(store: RocksStore, size: int) -> None:

@@ -67,7 +67,7 @@ def reply_to(ks, args):
         return str(error)
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize("state", ["committed", "pending", "undone"])
 @pytest.mark.parametrize(("kind", "removal"), REMOVALS, ids=[removal[:24] for _, removal in REMOVALS])
 def test_a_large_removal_on_disk_equals_that_in_memory(kind, removal, state):

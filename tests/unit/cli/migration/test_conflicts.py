@@ -88,7 +88,6 @@ def start(tmp_path: Path) -> Callable[..., bool]:
     return run
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("first", "then", "is_named"),
     [

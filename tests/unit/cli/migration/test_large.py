@@ -43,7 +43,6 @@ def made(commands: list[list[Any]]) -> Entry:
     return entry
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize("kind", MAKE)
 def test_a_large_collection_is_made_again_in_steps(kind: str) -> None:
     entry = made([*MAKE[kind], [b"PEXPIREAT", b"k", b"3000000000000"]])

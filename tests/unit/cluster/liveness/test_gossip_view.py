@@ -101,7 +101,6 @@ def test_peer_with_a_new_address_in_gossip_is_reconnected_there() -> None:
     assert called == [peer_of(pair)]
 
 
-@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("happening", set(EventKind) - {EventKind.CHANGED})
 def test_gossip_events_are_logged(happening: EventKind) -> None:

@@ -97,7 +97,6 @@ def test_a_node_with_the_files_of_another_engine_waits_for_a_replica(
     """)
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(("cut", "copied"), [("isolate b1", 0), ("", 1)])
 def test_unresolvable_peer_counts_as_without_data_unless_it_connects(
     cut: str, copied: int, monkeypatch: pytest.MonkeyPatch

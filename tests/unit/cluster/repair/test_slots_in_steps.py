@@ -61,7 +61,6 @@ def sizes(monkeypatch: pytest.MonkeyPatch) -> Iterator[list[int]]:
     assert found
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(
     ("lost_here", "lost_there", "has_parts"),
     [(KEYS[5:], KEYS[:5], True), (KEYS[:30], KEYS[30:], True), (KEYS[:30], KEYS[30:60], False)],

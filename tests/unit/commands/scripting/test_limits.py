@@ -152,7 +152,6 @@ def test_collectgarbage_step_in_a_script_collects_in_small_steps(node: Node) -> 
     assert node.eval("collectgarbage('setpause', 100) return collectgarbage('setstepmul', 1)") == b":200\r\n"
 
 
-@pytest.mark.sampled
 @pytest.mark.slow
 @pytest.mark.parametrize("script", GREEDY)
 def test_script_over_the_memory_limit_fails_and_is_rolled_back(

@@ -139,7 +139,6 @@ def test_disk_damage_while_merging_synced_records_stops_the_node() -> None:
     assert "commit" in [entry.name for entry in raised.traceback]
 
 
-@pytest.mark.sampled
 @pytest.mark.parametrize(
     "words", ["LPOP {0}list 15", "SMOVE {0}small {0}set new", "MSETNX {0}ok 1 {0}list 2"]
 )

@@ -66,7 +66,7 @@ def read_in_turns(monkeypatch, has_core):
     return counts
 
 
-@pytest.mark.sampled
+@pytest.mark.slow
 @pytest.mark.parametrize(("kind", "words", "reply"), COMMANDS, ids=[words[:20] for _, words, _ in COMMANDS])
 def test_no_turn_reads_much_of_a_large_body(has_core, read_in_turns, kind, words, reply):
     simulation = a_cluster([1], has_core)
