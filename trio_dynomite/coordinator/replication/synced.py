@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any
 from attrs import define, field
 
 from trio_dynomite.cluster.links.broadcast import gather
+from trio_dynomite.coordinator.replication.watching import Watch
 from trio_dynomite.protocol.calls import SyncDisk, Synced, WaitForDisks
 from trio_dynomite.protocol.frames import Condition
 
@@ -22,10 +23,8 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.links.acceptor import Acceptor
     from trio_dynomite.cluster.links.broadcast import Broadcasts
     from trio_dynomite.cluster.liveness.peer import Peer
-    from trio_dynomite.cluster.replication.batch import Batch
     from trio_dynomite.cluster.roster import Roster
     from trio_dynomite.coordinator.forwarding.parking import Parking
-    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
     from trio_dynomite.coordinator.routing.table import RoutingTable
 
 _INCOMPLETE = int(Condition.NO_QUORUM | Condition.COPIES | Condition.NO_ACKS)
@@ -70,7 +69,8 @@ class Disks:
         return min([one.local for one in found]), min([one.replicas for one in found])
 
     def _asked(self, acceptor: Acceptor | None, call: WaitForDisks, answer: Callable[[Any], None]) -> None:
-        _Wait(self, call.need, self.roster.turn.mono_s + call.timeout_s, answer).begin()
+        turn = self.roster.turn
+        _Wait(turn, self.parking, call.need, turn.mono_s + call.timeout_s, answer, self).begin()
 
     def sync(self, then: Callable[[bool], None]) -> None:
         """Sync the writes up to those of this turn, and call `then` with whether the disk has them."""
@@ -82,50 +82,29 @@ class Disks:
 
 
 @define(eq=False)
-class _Wait:
+class _Wait(Watch):
     """Waits for the disks of the keys that this node is primary for."""
 
     whole: Disks
-    need: int
-    until_s: float
-    answer: Callable[[list[Synced]], None]
-    batches: dict[ReplicaSet, Batch] = field(factory=dict)
-    """The last batch on each replica set."""
     disks: dict[Peer | None, bool | None] = field(factory=dict)
     """Whether the nodes that were asked have synced; None until they answer. The key None is this node."""
-    is_over: bool = False
 
     def begin(self) -> None:
         """Check now, after each acknowledgement and sync, and at the timeout."""
         for replica_set in self.whole.table.replica_sets:
             if replica_set.is_primary and replica_set.is_ready:
-                has_more = len(replica_set.batch.effects) > 0
-                batch = self.batches[replica_set] = replica_set.batch if has_more else replica_set.sent
-                batch.is_urgent = batch.is_urgent or has_more
-                if has_more or batch.outstanding:
-                    batch.waiting += [(need, self, b"") for need in range(1, len(replica_set.copies) + 1)]
+                self.follow(replica_set, range(1, len(replica_set.copies) + 1))
         if self.batches:
             self.disks[None] = None
             self.whole.sync(partial(self._synced, None))
-        self._poll()
-
-    def done(self, reply: bytes) -> None:
-        """Check again: a replica has acknowledged a batch, or never will."""
-        self._look()
-
-    def _poll(self) -> None:
-        self._look()
-        if not self.is_over:
-            self.whole.parking.call(self._poll)
+        self.poll()
 
     def _synced(self, node: Peer | None, answer: object) -> None:
         self.disks[node] = answer is True
-        self._look()
+        self.look()
 
-    def _look(self) -> None:
-        """Ask the replicas that have the writes by now. Answer if there are enough, or at the timeout."""
-        if self.is_over:
-            return
+    def count(self) -> tuple[list[Synced], bool]:
+        """Ask the replicas that have the writes by now. Return the disks, and whether these are enough."""
         disks = self.disks
         for peer in [peer for one in self.batches for peer in one.copies] if self.need > 0 else ():
             if peer not in disks and self._has_all(peer):
@@ -137,10 +116,7 @@ class _Wait:
             )
             for one in self.batches
         ]
-        is_enough = all([disks[None] is not None and one.replicas >= self.need for one in found])
-        if is_enough or self.whole.roster.turn.mono_s >= self.until_s:
-            self.is_over = True
-            self.answer(found)
+        return found, all([disks[None] is not None and one.replicas >= self.need for one in found])
 
     def _has_all(self, peer: Peer) -> bool:
         """Whether a replica has acknowledged the batches that concern it, and has missed no earlier write."""

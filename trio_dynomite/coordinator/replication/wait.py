@@ -15,6 +15,7 @@ from attrs import define, field
 
 from trio_dynomite.cluster.links.broadcast import gather
 from trio_dynomite.cluster.replication.batch import Batch
+from trio_dynomite.coordinator.replication.watching import Watch
 from trio_dynomite.protocol.calls import WaitForReplicas
 from trio_dynomite.protocol.replies import array, integer
 
@@ -179,50 +180,23 @@ class Acknowledgements:
             answer(None)
 
     def _wait_here(self, need: int, timeout_s: float, answer: Callable[[int], None]) -> None:
-        _Wait(self, need, self.turn.mono_s + timeout_s, answer).begin()
+        _Wait(self.turn, self.parking, need, self.turn.mono_s + timeout_s, answer).begin(self.table)
 
 
-@define(eq=False)
-class _Wait:
+class _Wait(Watch):
     """Waits for the replicas of the keys that this node is primary for."""
 
-    whole: Acknowledgements
-    need: int
-    until_s: float
-    answer: Callable[[int], None]
-    batches: list[tuple[ReplicaSet, Batch]] = field(factory=list)
-    """The last batch on each replica set."""
-    is_over: bool = False
-
-    def begin(self) -> None:
+    def begin(self, table: RoutingTable) -> None:
         """Check now, after each acknowledgement, and at the timeout."""
-        for replica_set in self.whole.table.replica_sets:
+        for replica_set in table.replica_sets:
             if replica_set.is_primary and not replica_set.is_alone:
-                has_more = len(replica_set.batch.effects) > 0
-                batch = replica_set.batch if has_more else replica_set.sent
-                batch.is_urgent = batch.is_urgent or has_more
-                self.batches.append((replica_set, batch))
-                if has_more or batch.outstanding:
-                    batch.waiting.append((self.need, self, b""))
-        self._poll()
+                self.follow(replica_set, [self.need])
+        self.poll()
 
-    def done(self, reply: bytes) -> None:
-        """Check again: a batch was acknowledged by enough replicas, or never will be."""
-        self._look()
-
-    def _poll(self) -> None:
-        self._look()
-        if not self.is_over:
-            self.whole.parking.call(self._poll)
-
-    def _look(self) -> None:
-        """Answer if there are enough replicas, or at the timeout."""
-        if self.is_over:
-            return
-        number = min([_copies(replica_set, batch) for replica_set, batch in self.batches], default=_ANY)
-        if number >= self.need or self.whole.turn.mono_s >= self.until_s:
-            self.is_over = True
-            self.answer(number)
+    def count(self) -> tuple[int, bool]:
+        """Return the fewest replicas that any of the batches has, and whether these are enough."""
+        number = min([_copies(one, batch) for one, batch in self.batches.items()], default=_ANY)
+        return number, number >= self.need
 
 
 def _copies(replica_set: ReplicaSet, batch: Batch) -> int:
