@@ -78,7 +78,9 @@ def set_all(node: LocalNode, values: Mapping[str, bytes | int], timeout_s: float
             left = {key: value for key, value in left.items() if replies[key] is not True}
 
 
-def primary_of(cluster: LocalCluster, key: str, asked: LocalNode | None = None) -> LocalNode:
+def primary_of(
+    cluster: LocalCluster | list[LocalNode], key: str, asked: LocalNode | None = None
+) -> LocalNode:
     """The node that leads the slot of `key`, by what `asked` (or else the first running node) tells."""
     asked = asked or next(node for node in cluster if node.is_running)
     slot = asked.command("CLUSTER", "KEYSLOT", key)

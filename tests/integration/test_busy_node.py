@@ -2,9 +2,9 @@
 
 import pytest
 
-from tests.clusters import SUSPICIOUS, whole_log
-from tests.integration.cluster import client, key_led_by
-from tests.integration.conftest import MakeCluster
+from tests.clusters import whole_log
+from tests.integration import setups
+from tests.integration.cluster import client, primary_of
 
 pytestmark = pytest.mark.integration
 
@@ -16,12 +16,16 @@ return redis.call('INCR', KEYS[1])
 """
 
 
-def test_a_step_that_outlasts_down_after_starts_no_failover(make_cluster: MakeCluster) -> None:
-    cluster = make_cluster(sections=SUSPICIOUS)
-    primary, other, _ = cluster
-    key, before = key_led_by(cluster, primary), whole_log(other).count("peer.down")
+@pytest.mark.sampled
+@pytest.mark.parametrize("purpose", ["queue", "cache", "database"])
+def test_a_step_that_outlasts_down_after_starts_no_failover(purpose, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    with setups.started(purpose) as setup:
+        primary = primary_of(setup.nodes, "key")
+        other = next(node for node in setup.nodes if node is not primary)
+        before = whole_log(other).count("peer.down")
 
-    with client(other, "DC_QUORUM") as connected:
-        assert connected.eval(ONE_LONG_STEP, 1, key) == 1
+        with client(other) as connected:
+            assert connected.eval(ONE_LONG_STEP, 1, "key") == 1
 
-    assert whole_log(other).count("peer.down") == before
+        assert whole_log(other).count("peer.down") == before
