@@ -15,11 +15,12 @@ write = "DC_ONE"
 
 [storage]
 engine = "memory" # nothing is saved to disk
-
+{path}
 [limits]
 max_memory = "1gb" # for the keys of each node; its process needs 1.5 times as much, plus 100 MB
 max_memory_policy = "allkeys-lru" # above that, evict the least recently used keys
 """
+_OWN_PATH = "path = {path} # so that its nodes leave the directories of other setups alone\n"
 _ON_DISK = """
 [consistency] # reply when a majority of the racks has answered
 read = "DC_QUORUM"
@@ -85,7 +86,8 @@ def text(setup: Setup) -> str:
     if 1 < setup.nodes <= COPIES:  # across shards, a large transaction outlasts the timeouts of libraries
         parts.append('primaries = "one rack" # one node runs all scripts and transactions, which is faster\n')
     on_disk = _ON_DISK.format(path=_quoted(setup.data), closing=_CLOSING if setup.purpose == QUEUE else "")
-    parts.append(_IN_MEMORY if setup.purpose == CACHE else on_disk)
+    own_path = "" if setup.data == "data" else _OWN_PATH.format(path=_quoted(setup.data))
+    parts.append(_IN_MEMORY.format(path=own_path) if setup.purpose == CACHE else on_disk)
     if setup.purpose == DATABASE:
         local = _LOCAL_BACKUPS if setup.destination is None else _BACKUP_PATH
         parts.append(local.format(path=_quoted(setup.backups)))

@@ -159,6 +159,15 @@ def test_second_init_keeps_the_files_and_data_of_the_first(typed: Typed) -> None
     assert "The directory data was there before" in init(typed, "--for", "queue")
 
 
+def test_setups_in_one_directory_have_their_own_data_directories(typed: Typed) -> None:
+    """A cache saves no keys, but its nodes overwrite the note of the last run in their directories."""
+    purposes = {"cluster.toml": "queue", "other.toml": "cache", "third.toml": "database"}
+    for file, purpose in purposes.items():
+        init(typed, "--for", purpose, file)
+
+    assert [load(file, {}).storage.path for file in purposes] == ["data", "data-other", "data-third"]
+
+
 def test_init_prints_the_install_command_if_rocksdb_is_missing(
     typed: Typed, monkeypatch: pytest.MonkeyPatch
 ) -> None:
