@@ -6,7 +6,7 @@ from contextlib import contextmanager
 import pytest
 
 from tests.integration import setups
-from tests.integration.cluster import QUORUM, Writers, assert_kept
+from tests.integration.cluster import QUORUM, Writers, assert_kept, primary_of
 from tests.integration.released_data import READS, WRITES
 from tests.released import LATEST, code_of
 from trio_dynomite import __version__
@@ -46,6 +46,18 @@ def load(setup, purpose) -> Iterator[Writers]:
     assert not writers.surprises
     for node in setup.nodes if purpose != "cache" else ():
         assert_kept(writers, node, QUORUM)
+
+
+@pytest.mark.sampled
+def test_hot_keys_are_counted_whichever_node_gets_the_policy(purpose):
+    with setups.started(purpose) as setup:
+        primary = primary_of(setup.nodes, "hot")
+        other = next(node for node in setup.nodes if node is not primary)
+        other.command("CONFIG", "SET", "maxmemory-policy", "allkeys-lfu", "lfu-log-factor", "0")
+        for _ in range(10):
+            other.command("INCR", "hot")
+
+        assert other.command("OBJECT", "FREQ", "hot") > 10
 
 
 def test_setup_keeps_its_data_through_a_kill_a_join_and_a_restore(purpose, tmp_path):

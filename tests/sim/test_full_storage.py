@@ -306,10 +306,11 @@ def test_primary_is_the_sole_writer_if_the_next_replica_is_at_maxmemory() -> Non
 def test_full_memory_makes_keys_unwritable_until_other_replicas_take_over() -> None:
     cluster = with_full_memory_on_b1()
     found = cluster.problems("a1")
+    del found["memory_limits_differ"]
     assert found == {"keys_unavailable": "Writes fail", "memory_full": "The memory of b1 is full"}
     assert 0 < cluster.metric("b1", "writable_ratio") < 1
 
     cluster.wait(2.0)
 
-    assert list(cluster.problems("a1")) == ["memory_full"]
+    assert list(cluster.problems("a1")) == ["memory_full", "memory_limits_differ"]
     assert cluster.metric("b1", "writable_ratio") == 1

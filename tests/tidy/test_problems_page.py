@@ -44,6 +44,7 @@ GUIDES = {
     "runbooks.md#a-disk-is-full": "disk_full disk_nearly_full",
     "runbooks.md#a-nodes-files-are-damaged": "disk_damaged",
     "runbooks.md#memory-grows": "memory_full memory_nearly_full out_of_memory",
+    "commands.md#parameters-of-eviction": "policies_differ memory_limits_differ",
     "runbooks.md#replicas-are-behind": "peers_behind",
     "runbooks.md#writes-are-discarded": "writes_discarded",
     "datacenters.md#choose-homes": "homes_unchosen homes_differ homes_unsaved",

@@ -322,8 +322,23 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             WARNING,
             "The memory of {name} is nearly full",
             "Its keys take {share} of limits.max_memory; beyond, writes get OOM.",
-            "Raise the limit, or add nodes. To evict old keys, run this and CONFIG REWRITE on each node:",
+            "Raise the limit, or add nodes. To evict old keys, run this on one node, and then CONFIG REWRITE"
+            " on each machine:",
             "CONFIG SET maxmemory-policy allkeys-lru",
+        ),
+        "policies_differ": Advice(
+            NOTICE,
+            "Replicas of the same keys have different eviction policies",
+            "They have {raw_reason}. The policy of a key's primary counts, so a failover can change it.",
+            "Run this on one node. To keep the policy after restarts, run CONFIG REWRITE on each machine:",
+            "CONFIG SET maxmemory-policy POLICY",
+        ),
+        "memory_limits_differ": Advice(
+            NOTICE,
+            "Replicas of the same keys have different memory limits",
+            "They have {raw_reason}. A limit is that of one node, and replicas store writes above theirs.",
+            "Give each rack the same total. Run this on each node, and CONFIG REWRITE on each machine:",
+            "CONFIG SET maxmemory SIZE",
         ),
         "server_nearly_full": Advice(
             WARNING,

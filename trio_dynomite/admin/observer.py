@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 import trio
 from attrs import define, field
 
-from trio_dynomite.admin import document
+from trio_dynomite.admin import document, eviction
 from trio_dynomite.admin.availability import Availability, Levels, availability_of
 from trio_dynomite.admin.events import merged
 from trio_dynomite.admin.problems import Settings, find_problems, status_of
@@ -87,6 +87,7 @@ class Observer:
         troubles = {name: report.troubles for name, report in reports.items()}
         own = coordinator.node.name
         found = [Trouble(kind, result["time"], nodes) for kind, nodes in seen_here.items() if nodes]
+        found += eviction.differences(coordinator.table.ring, reports, result["time"])
         troubles[own] = [*troubles[own], *found]
         result["problems"] = find_problems(result, troubles, self._settings())
         result["status"] = status_of(result["problems"])

@@ -58,6 +58,7 @@ _OF_OTHERS = _DEPARTURES.union(
     _OF_HOMES,
     _OF_BACKUPS,
     {"reports_missing", "hints_lost", "tombstones_held", "peers_behind", "slots_moving", "move_stuck"},
+    {"policies_differ", "memory_limits_differ"},
 )
 """These are not about the node that reports them."""
 _INCOMPLETE = frozenset({"no_quorum", "writes_in_doubt", "data_missing"})

@@ -30,7 +30,7 @@ from trio_dynomite.node.services import SideJobs
 from trio_dynomite.protocol.requests import Limits
 from trio_dynomite.server import shortcuts
 from trio_dynomite.server.answers.client import listing
-from trio_dynomite.server.answers.config import reload
+from trio_dynomite.server.answers.config import eviction, reload
 from trio_dynomite.server.answers.info.command import info_for_script
 from trio_dynomite.server.answers.table import ANSWERS
 from trio_dynomite.server.leaving import Leaving
@@ -182,6 +182,7 @@ def assemble(
         from trio_dynomite.node.passthrough.session import PassthroughSession  # few nodes need it
 
         server.session_kind = PassthroughSession
+    eviction.listen(server)
     listing.listen(server)
     report.listen(server)
     server.native = native_server(server)

@@ -245,6 +245,14 @@ class KeysRead(NodeCall):
     keys: list[bytes]
 
 
+class SetEviction(NodeCall):
+    """CONFIG SET of the parameters that say how keys are evicted. The answer is True."""
+
+    name = b"set eviction"
+    values: dict[str, bytes]
+    """By the parameter's name."""
+
+
 class Follow(NodeCall):
     """Starts or stops `KeysWritten`."""
 

@@ -83,29 +83,38 @@ class Broadcasts:
 
     def peer_changed(self, peer: Peer) -> None:
         """Send the calls that wait for a peer whose link has opened; or fail them, since it has not."""
-        for call, answer, is_ahead in self._unsent.pop(peer, ()):
+        unsent = self._unsent.pop(peer, ())
+        for call in self._untold.pop(peer.name, ()) if peer.is_open else ():  # these are older
+            self._tell(peer, call)
+        for call, answer, is_ahead in unsent:
             if peer.is_open:
                 self.send(peer, call, answer, is_ahead=is_ahead)
             else:
                 self.neighbours.turn.soon(partial(answer, LOST))
-        for call in self._untold.pop(peer.name, ()) if peer.is_open else ():
-            self._tell(peer, call)
 
-    def tell_all(self, call: NodeCall, *, but: str) -> None:
-        """Send a call to all peers but one. Those that miss it get it when they return during this run."""
-        for peer in self.neighbours.peers.values():
-            if peer.name != but:
-                self._tell(peer, call)
+    def tell_all(self, call: NodeCall, *, but: str = "", then: Callable[[], None] = lambda: None) -> None:
+        """Send a call to all peers except `but`. Those that miss it get it when they return during this run.
 
-    def _tell(self, peer: Peer, call: NodeCall) -> None:
+        `then` is called when those that are up have answered, or are lost."""
+        peers = [peer for peer in self.neighbours.peers.values() if peer.name != but]
+        gather([partial(self._tell, peer, call) for peer in peers], lambda answers: then())
+
+    def _tell(self, peer: Peer, call: NodeCall, answer: Reply = _ignore) -> None:
+        is_awaited = peer.is_up
+
         def answered(value: Any) -> None:
-            if value is LOST:
-                self._untold.setdefault(peer.name, []).append(call)
+            if value is LOST:  # a call that clients repeat is kept once
+                others = [one for one in self._untold.get(peer.name, ()) if one != call]
+                self._untold[peer.name] = [*others, call]
+            if is_awaited:
+                answer(value)
 
         if peer.is_up or peer.is_open:
             self.send(peer, call, answered)
         else:
             answered(LOST)
+        if not is_awaited:
+            answer(None)
 
     def send_all(self, call: NodeCall, answer: Callable[[list[Any]], None] = _ignore) -> None:
         """Send a call to all peers that are up. `answer` is called with the list of their answers."""

@@ -19,6 +19,8 @@ from trio_dynomite.errors import CommandError
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.calls import AskReport
 from trio_dynomite.protocol.frames import Condition
+from trio_dynomite.server.answers.config.kept import why_fixed
+from trio_dynomite.server.answers.config.memory_parameters import present_limit
 from trio_dynomite.server.answers.info.node import resident_bytes
 from trio_dynomite.server.redaction import REDACTED
 from trio_dynomite.server.report.events import Event, events_of
@@ -140,6 +142,9 @@ class Report(msgspec.Struct, array_like=True, kw_only=True):
     usage: Usage | None = None
     load_history: list[int | None] | None = None
     """Like the first of `history`, with the requests that other nodes have forwarded."""
+    eviction_policy: str | None = None
+    max_memory: int | None = None
+    """Both as CONFIG GET has them; None where CONFIG SET cannot change them."""
 
     @property
     def has_full_storage(self) -> bool:
@@ -223,6 +228,8 @@ def report_of(server: Server, *, with_standings: bool = False) -> Report:
         without_previous_owners=[replica_set.number for replica_set in lasting if not replica_set.has_left],
         homes_of_file=None if coordinator.homes.routing.homing.number else coordinator.homes.of_file,
         usage=usage_of(server),
+        eviction_policy=None if why_fixed(server.settings, "maxmemory-policy") else eviction.policy,
+        max_memory=None if why_fixed(server.settings, "maxmemory") else present_limit(server),
         load_history=[None if point is None else round(point.load_per_s) for point in points],
         without_keys=[
             one.number for one in lasting if one.lacks_keys and coordinator.cluster.initial_sync.waits_for

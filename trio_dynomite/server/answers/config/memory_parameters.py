@@ -1,6 +1,6 @@
 """The parameters of eviction: maxmemory, its policy and its sampling. Source: `config.c` of Valkey.
 
-They are this node's, like all that CONFIG SET changes. In memory, `coordinator/limits/eviction.py` has them.
+This sets them on one node, and `eviction.py` on the others. `coordinator/limits/eviction.py` has the values.
 A managed Redis is given them, too. Where one can have no effect (`kept.why_fixed`), only its present value is
 accepted.
 """
@@ -54,7 +54,7 @@ _ATTRIBUTES: Mapping[str, tuple[str, Callable[[bytes], int | str]]] = {
 Redis's text."""
 
 
-def _present_limit(server: Server) -> int:
+def present_limit(server: Server) -> int:
     """Return `maxmemory`: that of the node, or of its Redis."""
     settings = server.settings
     if settings.storage.engine != kinds.REDIS:
@@ -65,7 +65,7 @@ def _present_limit(server: Server) -> int:
 def memory_parameters(server: Server) -> dict[str, str]:
     """Return the current values."""
     own = {name: getattr(server.coordinator.eviction, where) for name, (where, _) in _ATTRIBUTES.items()}
-    return {name: str(value) for name, value in (own | {"maxmemory": _present_limit(server)}).items()}
+    return {name: str(value) for name, value in (own | {"maxmemory": present_limit(server)}).items()}
 
 
 def _setter(name: str) -> Callable[[Server, bytes], Act]:

@@ -261,7 +261,7 @@ SHARED: Mapping[str, Callable[[Server, Callable[[], None]], None]] = {
     "requirepass": lambda server, then: server.share_users(then),
 }
 """The parameters that all nodes share: send this node's value to the others, and call `then` when they have
-it."""
+it. Those of eviction travel together, without timestamps (`eviction.py`)."""
 
 
 def _live(server: Server) -> dict[str, str]:
