@@ -1,6 +1,9 @@
-"""A process in one long step tells its peers so, from a thread."""
+"""A process in one long step keeps its peers waiting, and the client of a large transaction, from threads."""
 
 import pytest
+import redis
+from redis.backoff import NoBackoff
+from redis.retry import Retry
 
 from tests.clusters import whole_log
 from tests.integration import setups
@@ -29,3 +32,18 @@ def test_a_step_that_outlasts_down_after_starts_no_failover(purpose, tmp_path, m
             assert connected.eval(ONE_LONG_STEP, 1, "key") == 1
 
         assert whole_log(other).count("peer.down") == before
+
+
+@pytest.mark.sampled
+@pytest.mark.parametrize("at_primary", [True, False])
+def test_a_large_transaction_outlasts_the_timeout_of_its_client(at_primary, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    with setups.started("queue") as setup:
+        primary = primary_of(setup.nodes, "key")
+        node = next(node for node in setup.nodes if (node is primary) == at_primary)
+        with redis.Redis(node.host, node.port, socket_timeout=2, retry=Retry(NoBackoff(), 0)) as connected:
+            pipeline = connected.pipeline()
+            for number in range(10_000):
+                pipeline.set(f"item:{number}", number)
+
+            assert pipeline.eval(ONE_LONG_STEP, 1, "key").execute()[-1] == 1

@@ -43,7 +43,7 @@ def make_hub(
 def open_client(hub: Hub, session: Paced, pipe: Channel | TlsPipe, channel: Channel) -> None:
     """Start to read a client's requests. `pipe` is `channel`, or the TLS layer on top of it."""
     client = channel.client = session.client
-    channel.answers_first, session.input = session.answers_first, channel
+    channel.answers_first, session.input, session.stretch = session.answers_first, channel, pipe.stretch
     if client is not None:
         tls = None
         if isinstance(pipe, TlsPipe):

@@ -81,6 +81,8 @@ class Paced(Outbox):
     """Those datacenters, until WAIT has confirmed the writes."""
     input: Input | None = field(default=None, init=False)
     """Its socket, if it has one."""
+    stretch: Callable[[], None] = field(default=lambda: None, init=False)
+    """Lets its socket send the unsent replies slowly, until the next one (`network/hub/trickle.py`)."""
     _backlog: Backlog = field(factory=Backlog, init=False)
     _last_words: bytes | None = field(default=None, init=False)
     """The error that ends the session after all earlier replies."""

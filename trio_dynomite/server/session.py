@@ -76,6 +76,8 @@ _ERROR = ord("-")
 _SHORT = 32
 """Shorter replies are no errors of the cluster, and are not counted: the 64 KB of commands that a turn reads
 cannot make too many of them."""
+_LONG_TRANSACTION = 1 << 20
+"""Bytes of memory."""
 _find_end_of_transaction = re.compile(rb"\*1\r\n\$(?:4\r\nexec|7\r\ndiscard)\r\n", re.IGNORECASE).search
 
 
@@ -406,7 +408,7 @@ class Session(Paced):
                 if (waits_for := self._must_wait_for(args)) is not None:
                     self.put_off(len(commands) - number, waits_for)
                     break
-                reply = self.run(args)
+                reply = self.run(args) if self.transaction is None else self._run_within(args, out)
                 is_special, first_renamed = self._is_special, self._first_renamed
             if reply is None:
                 if last is not None and last.write:
@@ -430,6 +432,19 @@ class Session(Paced):
         self._count_run(counts, last, number - since + (not rest), started, timed_s, commands[number])
         self._send_replies(out, rest)
         return [] if self.is_closing else rest
+
+    def _run_within(self, args: list[bytes], out: list[bytes]) -> bytes | None:
+        """Run a command after MULTI. `out` has the replies before it that are not sent yet.
+
+        A large transaction may outlast the client's timeout, and some clients would send it again. So the
+        unsent replies are spread over its EXEC, unless some from before MULTI may still depend on storage."""
+        queued = self.transaction
+        if queued is not None and queued.size > _LONG_TRANSACTION and args[0].lower() == b"exec":
+            self._send_replies(out, [])
+            out.clear()
+            if not self._queue and self.pipe.unsent <= len(replies.QUEUED) * len(queued.requests):
+                self.stretch()
+        return self.run(args)
 
     def _note_long_reply(self, reply: bytes, quick: CommandSpec | None) -> None:
         """Look for an error of the cluster in an immediate reply. `quick`: its command, if that is quick."""

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Protocol
 from attrs import define, field
 
 from trio_dynomite.network.hub import poller
+from trio_dynomite.network.hub.trickle import PIECES, Trickle
 from trio_dynomite.protocol.pipe import Handler, Lost
 
 if TYPE_CHECKING:
@@ -67,7 +68,7 @@ class Channel:
     _pending: bytes | memoryview | None = None
     """The rest of a partly sent piece."""
     _waiting: int = 0
-    """Bytes in `_out`."""
+    """Bytes in `_out` and `_trickle`."""
     _held: bool = False
     _is_touched: bool = False
     """It is in the hub's list of channels with output."""
@@ -84,6 +85,8 @@ class Channel:
     """The bytes of the last `mark` that the handler has not finished with."""
     is_closed: bool = False
     _closing: bool = False
+    _trickle: Trickle | None = None
+    """It has the socket's sending side, and the output before `_out`."""
 
     def __attrs_post_init__(self) -> None:
         self.sock.setblocking(False)
@@ -157,11 +160,28 @@ class Channel:
         self._pending = memoryview(data)[sent:] if sent < len(data) else None
         self.write(b"")  # so that the rest is sent
 
+    def stretch(self, pieces: int = PIECES, piece_bytes: int = 1) -> None:
+        """Send the end of the unsent output slowly, until more output follows (`trickle.py`)."""
+        self._end_trickle()
+        if data := b"".join([self._pending or b"", *self._out]):
+            self._trickle = Trickle(self.fd, data, pieces, piece_bytes)
+            self._out, self._pending, self._waiting = [], None, len(data)
+            self._watch()
+
+    def _end_trickle(self) -> None:
+        if self._trickle is not None:
+            data, sent, self._trickle = self._trickle.data, self._trickle.stop(), None
+            self._pending = memoryview(data)[sent:] or None
+            self._waiting -= len(data)
+            self.traffic.sent += sent
+
     def flush(self) -> None:
         """Send as much as the socket accepts."""
         self._is_touched = False
         if self.is_closed:
             return
+        if self._trickle is not None and self._out:
+            self._end_trickle()
         try:
             self._send()
             if self._pending is None and self._watched is _READING and not self._closing:
@@ -227,6 +247,7 @@ class Channel:
     def close_when_sent(self) -> None:
         """Stop reading, and close the socket when all output has been sent."""
         self._closing = True
+        self._end_trickle()
         if self.unsent:
             self.hold(True)  # else the end of the input would wake the hub again and again
         else:
@@ -250,6 +271,7 @@ class Channel:
 
     def _let_go(self, reason: str, end: Callable[[socket.socket], None]) -> None:
         self.is_closed = True
+        self._end_trickle()
         self.hub.remove(self)
         end(self.sock)
         self._out.clear()

@@ -7,6 +7,7 @@ from collections import deque
 from attrs import define, field
 
 from trio_dynomite.network.hub.channel import Channel
+from trio_dynomite.network.hub.trickle import PIECES
 from trio_dynomite.storage.gate import Gate, Kept
 
 
@@ -36,6 +37,13 @@ class GatedChannel(Channel):
             if not self.gate.holds(self, self._kept, staged):
                 self._let_out(staged)
         super().flush()
+
+    def stretch(self, pieces: int = PIECES, piece_bytes: int = 1) -> None:
+        """As in `Channel`. The caller knows that no unsent output depends on a commit."""
+        self._let_out([*[part for _, parts in self._kept for part in parts], *self._staged])
+        self._kept.clear()
+        self._staged = []
+        super().stretch(pieces, piece_bytes)
 
     def release(self, gate: Gate) -> None:
         """As in `Held`."""

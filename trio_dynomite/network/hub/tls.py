@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
+from trio_dynomite.network.hub.trickle import PIECES
 from trio_dynomite.protocol.pipe import Lost
 
 if TYPE_CHECKING:
@@ -157,6 +158,18 @@ class TlsPipe:
             self.channel.send_ahead(self.outgoing.read())
         else:
             self.channel.send_ahead(b"")
+
+    def stretch(self) -> None:
+        """As in `Channel`. A client notices only whole records, so each byte of the end gets its own."""
+        data = b"".join(self._out)
+        self._out, end = [data[:-PIECES]], data[-PIECES:]
+        self.flush()
+        if end and not self.is_closed:
+            for byte in end:
+                self.tls.write(bytes([byte]))
+            record_bytes = self.outgoing.pending // len(end)
+            self._pass_on()
+            self.channel.stretch(len(end), record_bytes)
 
     def _touch(self) -> None:
         if not self._is_touched and self.is_secure:

@@ -127,3 +127,18 @@ def test_gate_drops_the_held_output_of_a_closed_channel(line: Line) -> None:
     line.confirms(1)
     assert line.heard() == b""
     assert not line.gate.held
+
+
+def test_stretched_output_does_not_wait_for_the_commits_of_others(line: Line) -> None:
+    line.says(0, b"held ", writes=True)
+    line.channels[0].write(b"staged ")
+
+    line.channels[0].stretch(pieces=0)
+
+    line.far[0].settimeout(10)
+    assert line.heard() == b"held staged "
+    line.says(0, b"reply")
+    line.far[0].setblocking(False)
+    assert line.heard() == b""
+    line.confirms(1)
+    assert line.heard() == b"reply"

@@ -9,6 +9,7 @@ import pytest
 import trustme
 from attrs import define, field
 
+from trio_dynomite.network.hub import trickle
 from trio_dynomite.network.hub.channel import Channel
 from trio_dynomite.network.hub.hub import Hub
 from trio_dynomite.network.hub.tls import TlsPipe, client_context
@@ -271,3 +272,19 @@ def test_close_notify_closes_a_held_pipe_once_reading_resumes(line: Line) -> Non
     line.far.hold(False)
     line.turn()
     assert line.there.ends == ["closed by the other side"]
+
+
+def test_stretched_output_is_readable_byte_by_byte(line: Line, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(trickle, "_PAUSE_MS", 20)
+    line.turn()
+    data = b"+QUEUED\r\n" * 100
+    line.far.write(data)
+
+    line.far.stretch()
+    while len(line.here.got) <= len(data) - trickle.PIECES:
+        line.hub.turn(wait_s=0.001)
+
+    assert len(line.here.got) < len(data)
+    line.far.write(b"reply")
+    line.turn()
+    assert line.here.got == data + b"reply"
