@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import socket
 from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING, cast
 
 from trio_dynomite.coordinator.coordinator import LAPSE_S
@@ -44,6 +46,8 @@ def open_client(hub: Hub, session: Paced, pipe: Channel | TlsPipe, channel: Chan
     """Start to read a client's requests. `pipe` is `channel`, or the TLS layer on top of it."""
     client = channel.client = session.client
     channel.answers_first, session.input, session.stretch = session.answers_first, channel, pipe.stretch
+    if pipe is channel:  # a record of TLS may have no request in it
+        session.has_unread = partial(_has_unread, channel.sock)
     if client is not None:
         tls = None
         if isinstance(pipe, TlsPipe):
@@ -53,6 +57,13 @@ def open_client(hub: Hub, session: Paced, pipe: Channel | TlsPipe, channel: Chan
             client.resume = _followed_by(client.resume, pipe.read_on)
         cast("Loop", hub.quick).add(channel.fd, client, tls, channel.write)
     pipe.open(session)
+
+
+def _has_unread(sock: socket.socket) -> bool:
+    try:
+        return bool(sock.recv(1, socket.MSG_PEEK))
+    except OSError:  # nothing is there; if the connection has ended, the next read notices that
+        return False
 
 
 def _followed_by(first: Callable[[], None], second: Callable[[], None]) -> Callable[[], None]:

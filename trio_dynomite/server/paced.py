@@ -83,6 +83,8 @@ class Paced(Outbox):
     """Its socket, if it has one."""
     stretch: Callable[[], None] = field(default=lambda: None, init=False)
     """Lets its socket send the unsent replies slowly, until the next one (`network/hub/trickle.py`)."""
+    has_unread: Callable[[], bool] = field(default=lambda: False, init=False)
+    """Whether its socket has bytes of requests that were not read yet."""
     _backlog: Backlog = field(factory=Backlog, init=False)
     _last_words: bytes | None = field(default=None, init=False)
     """The error that ends the session after all earlier replies."""

@@ -56,6 +56,7 @@ from trio_dynomite.server.modes import (
 from trio_dynomite.server.outbox import Place
 from trio_dynomite.server.paced import QUEUE_MAX, TURN_BYTES, Paced
 from trio_dynomite.server.pubsub import NONE, Subscriptions
+from trio_dynomite.server.reserve import Reserve
 from trio_dynomite.server.skipping import Skipping
 from trio_dynomite.server.tracking import Tracking
 from trio_dynomite.server.transaction import Transaction, databases_of
@@ -76,7 +77,7 @@ _ERROR = ord("-")
 _SHORT = 32
 """Shorter replies are no errors of the cluster, and are not counted: the 64 KB of commands that a turn reads
 cannot make too many of them."""
-_LONG_TRANSACTION = 1 << 20
+_LONG_TRANSACTION = 1 << 16
 """Bytes of memory."""
 _find_end_of_transaction = re.compile(rb"\*1\r\n\$(?:4\r\nexec|7\r\ndiscard)\r\n", re.IGNORECASE).search
 
@@ -231,7 +232,45 @@ class Session(Paced):
             skipping.has_bytes |= self.input is not None and self.input.marked > 0
             if not (skipping.has_bytes or skipping.requests):
                 self._end_skipping()  # before the native core looks at the modes
+        if self.transaction is not None:
+            self._keep_reserve()  # the native core may queue these commands
         Paced.received(self, data)
+        self._review_reserve()
+
+    def go_on(self) -> None:
+        """As in `Paced`."""
+        Paced.go_on(self)
+        self._review_reserve()
+
+    def _keep_reserve(self) -> None:
+        """Keep back the end of the output, until `_review_reserve` or EXEC releases it."""
+        if not (isinstance(self.pipe, Reserve) or self.is_closing):
+            self.pipe = Reserve(self.pipe)
+
+    def _release_reserve(self) -> None:
+        if isinstance(self.pipe, Reserve):
+            self.pipe = self.pipe.release()
+
+    def _review_reserve(self) -> None:
+        """Release the reserve, unless more requests of a long transaction have begun to arrive.
+
+        Some clients read every QUEUED before they send EXEC. So bytes stay kept only if `received` or
+        `go_on` will be called again without the client's help."""
+        if not isinstance(pipe := self.pipe, Reserve) or self.is_closing:
+            return
+        is_full = pipe.unsent > self.server.settings.limits.client_output  # its commands wait for that
+        is_in_core = self.client is not None and self.client.has_work()
+        may_keep = pipe.kept and self._has_long_transaction and not (is_full or is_in_core)
+        if not (may_keep and (self.reader.is_within or self._backlog or self.has_unread())):
+            self._release_reserve()
+
+    def lacks_reserve(self, size: int) -> bool:
+        """Whether a transaction of this size is long, but the native loop would send its replies at once."""
+        return size > _LONG_TRANSACTION and not isinstance(self.pipe, Reserve)
+
+    @property
+    def _has_long_transaction(self) -> bool:
+        return self.transaction is not None and self.transaction.size > _LONG_TRANSACTION
 
     def _skip_behind(self, error: bytes) -> None:
         kinds = self.unanswered.kinds | (0 if self.skipping is None else self.skipping.kinds)
@@ -287,6 +326,7 @@ class Session(Paced):
                 self._last_words = replies.error(f"ERR Protocol error: {mistake}")
                 self.server.statistics.tallies.gave_error("ERR")
             self._end_in_error()
+        self._review_reserve()
 
     @property
     def is_plain(self) -> bool:
@@ -442,7 +482,9 @@ class Session(Paced):
         if queued is not None and queued.size > _LONG_TRANSACTION and args[0].lower() == b"exec":
             self._send_replies(out, [])
             out.clear()
-            if not self._queue and self.pipe.unsent <= len(replies.QUEUED) * len(queued.requests):
+            self._release_reserve()
+            since_multi = len(replies.OK) + len(replies.QUEUED) * len(queued.requests)
+            if not (self._queue or self.modes & QUIET) and self.pipe.unsent <= since_multi:
                 self.stretch()
         return self.run(args)
 
@@ -463,6 +505,8 @@ class Session(Paced):
     def _send_replies(self, out: list[bytes], rest: list[list[bytes]]) -> None:
         """Send the replies that were there immediately. `rest` runs next."""
         if out:
+            if self.transaction is not None:
+                self._keep_reserve()
             self.server.statistics.durations.answered += len(out)
             data = out[0] if len(out) == 1 else b"".join(out)
             if self._has_failure:

@@ -45,7 +45,7 @@ def _queue(session: Session, args: list[bytes]) -> bytes | None:
         len(queued.requests) >= server.settings.limits.multibulk
         or queued.size + size > server.limits.unfinished
     )
-    if is_near_limit or session.is_late or not is_on_keys(spec):
+    if is_near_limit or session.is_late or session.lacks_reserve(queued.size + size) or not is_on_keys(spec):
         return None
     queued.add(spec, args, size)
     return QUEUED

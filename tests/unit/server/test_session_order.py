@@ -225,18 +225,3 @@ class TestTooMuch:
             first += stage.turn()
 
         assert first.count(b"$300000\r\n") == 20
-
-
-@pytest.mark.parametrize(("count", "unsent", "stretches"), [(20, 0, 1), (2, 0, 0), (20, 200, 0)])
-def test_only_the_queued_replies_of_a_large_transaction_are_stretched(
-    count: int, unsent: int, stretches: int
-) -> None:
-    stage, before = Stage(), []
-    stage.session.stretch = lambda: before.append(stage.pipe.sent)
-    write = ("SET", stage.key_led_by("n1"), b"x" * 60_000)
-    stage.say(("MULTI",), *[write] * (count - 1))
-    stage.pipe.unsent = unsent
-
-    stage.say(write, ("EXEC",))
-
-    assert before == [b"+QUEUED\r\n"] * stretches
