@@ -1,5 +1,7 @@
 """Collections of more than 10,000 elements, which nodes encode and build in steps."""
 
+from functools import partial
+
 import pytest
 
 from trio_dynomite.testing.sim_cluster import QUORUM, SimCluster
@@ -78,3 +80,19 @@ def test_long_writes_of_members_are_merged_with_the_others() -> None:
 
     assert replies == [1, len(ELEMENTS), len(ELEMENTS) - 1]
     assert cluster.differences() == []
+
+
+@pytest.mark.parametrize("node", ["a1", "b1"])
+def test_one_transaction_beyond_the_limit_of_waiting_bytes_leaves_room_for_others(node: str) -> None:
+    cluster = SimCluster.started(settings={"limits.request_bytes": 1 << 20})
+    key = cluster.key_of("a1")
+    cluster.delay("a1", "b1 c1", 0.1)
+    for name in ("a1", "b1"):
+        cluster.after(0.05, partial(cluster.connect(name).send, f"INCR {{{key}}}:count"))
+
+    replies = cluster.ask(node, "MULTI", *[["SET", key, "x" * 100_000]] * 30, "EXEC")
+
+    cluster.wait(1)
+    assert replies == ["OK"] * 30
+    assert cluster.ask("a1", f"GET {{{key}}}:count") == "2"
+    assert cluster.total("request_bytes") == 0

@@ -3,6 +3,8 @@
 Requests that wait for another node, and replies that wait for a quorum, are counted with their bytes. When
 half of the bytes are used (`is_high`), clients with requests under way must wait. When all are used, or too
 many requests wait, new ones are refused before anything is done.
+
+One request or group uses at most half of the bytes, however large it is, so that it leaves room for others.
 """
 
 from __future__ import annotations
@@ -24,26 +26,33 @@ class Load:
     """Requests that wait for another node."""
     waiting_bytes: int = 0
     """Their bytes, and those of waiting replies."""
+    _exempt_bytes: int = 0
+    """Those of them by which single requests exceed half of the limit."""
 
     def begin(self, size: int, count: int = 1) -> None:
         """Count something that starts to wait."""
         self.in_flight += count
         self.waiting_bytes += size
+        if size > (half := self.waiting_bytes_max >> 1):
+            self._exempt_bytes += size - half
 
     def end(self, size: int, count: int = 1) -> None:
-        """Stop counting it."""
+        """Stop counting it. `size` is that of its `begin`."""
         self.in_flight -= count
         self.waiting_bytes -= size
+        if size > (half := self.waiting_bytes_max >> 1):
+            self._exempt_bytes -= size - half
 
     @property
     def is_high(self) -> bool:
         """Whether clients with requests under way should wait."""
-        return self.waiting_bytes > self.waiting_bytes_max >> 1
+        return self.waiting_bytes - self._exempt_bytes > self.waiting_bytes_max >> 1
 
     @property
     def has_room(self) -> bool:
         """Whether another request may wait."""
-        return self.in_flight < self.in_flight_max and self.waiting_bytes < self.waiting_bytes_max
+        used = self.waiting_bytes - self._exempt_bytes
+        return self.in_flight < self.in_flight_max and used < self.waiting_bytes_max
 
     def over_limit(self, count: int = 1) -> bytes | None:
         """Count `count` requests as refused and return their error, if too many wait."""
