@@ -104,6 +104,27 @@ def test_lfu_finds_hot_keys_and_integers_are_sorted(storage: str, has_core: bool
     assert "LFU maxmemory policy is not selected" in client.ask("OBJECT FREQ cold")
 
 
+@pytest.mark.parametrize("level", ["DC_ONE", "DC_QUORUM"])
+@pytest.mark.parametrize(("storage", "has_core"), [("memory", True), ("memory", False), ("rocksdb", True)])
+def test_every_node_knows_the_reads_at_all_replicas(storage: str, has_core: bool, level: str) -> None:
+    cluster = SimCluster.started("a1 a2 b1 c1", storage=storage, has_core=has_core)
+    cluster.ask("a1", "CONFIG SET maxmemory-policy allkeys-lfu lfu-log-factor 0")
+    cluster.ask("a1", "SELECT 1", "SET hot 1", "SET cold 1")
+    cluster.wait(1)
+    cluster.ask("b1", "SELECT 1", *["GET hot"] * 30, level=level)
+    for node in cluster.nodes:
+        asked = [f"OBJECT FREQ {key}" for key in ("hot", "cold", "none")]
+        _, hot, cold, none, pong = cluster.connect(node, level).pipeline("SELECT 1", *asked, "PING")
+        assert (hot >= 35, cold < 10, none, pong) == (True, True, None, "PONG")
+
+    cluster.ask("a1", "CONFIG SET maxmemory-policy allkeys-lru", "SET read 1", "SET idle 1")
+    cluster.wait(5)
+    cluster.ask("c1", "GET read", level=level)
+    for node in cluster.nodes:
+        read, idle = cluster.connect(node, level).pipeline("OBJECT IDLETIME read", "OBJECT IDLETIME idle")
+        assert (read, idle >= 4) == (0, True)
+
+
 @pytest.mark.parametrize("has_core", [False, True])
 def test_keys_weigh_about_the_same_with_and_without_a_limit(has_core: bool) -> None:
     cluster = SimCluster.started("a1", has_core=has_core)

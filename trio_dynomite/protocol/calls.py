@@ -245,6 +245,16 @@ class KeysRead(NodeCall):
     keys: list[bytes]
 
 
+class AskUse(NodeCall):
+    """Asks a replica for its LFU counter of a key, or else for the seconds since it has used the key.
+
+    The answer is None if it does not track that."""
+
+    name = b"ask use"
+    key: bytes
+    by_frequency: bool
+
+
 class SetEviction(NodeCall):
     """CONFIG SET of the parameters that say how keys are evicted. The answer is True."""
 

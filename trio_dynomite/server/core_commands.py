@@ -13,6 +13,7 @@ from trio_dynomite.commands.memcached import specs as items
 from trio_dynomite.commands.spec import CommandSpec, Routing
 from trio_dynomite.commands.table import QUICK, SPECS, SUBCOMMANDS
 from trio_dynomite.coordinator.requests.internal_commands import AS, IN, TRANSACTION
+from trio_dynomite.server import key_uses
 
 if TYPE_CHECKING:
     from trio_dynomite.native.table import Commands
@@ -25,6 +26,8 @@ _OF_SESSIONS = (b"ping", b"multi", b"exec", b"publish", b"unwatch", b"watch")
 
 def is_on_keys(spec: CommandSpec) -> bool:
     """Whether this node's function runs a command, on the keys that it names."""
+    if spec.name in key_uses.COMMANDS:  # other replicas add to its reply
+        return False
     is_routed = spec.routing not in (Routing.SESSION, Routing.KEYSPACE) and not spec.is_module
     return is_routed and spec.handler is not None and (spec.first > 0 or spec.keys_of is not None)
 

@@ -19,7 +19,7 @@ from trio_dynomite.errors import ProtocolError
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.pipe import Pipe
 from trio_dynomite.protocol.requests import Limits, RequestReader
-from trio_dynomite.server import libraries, permission
+from trio_dynomite.server import key_uses, libraries, permission
 from trio_dynomite.server.answers.answer import is_cluster
 from trio_dynomite.server.answers.info.census import Census
 from trio_dynomite.server.answers.info.node import resident_bytes
@@ -170,6 +170,7 @@ class Server:
         self.peer_users = PeerUsers(self.coordinator.roster, lambda: self.users)
         self.scripts, self.functions = host_scripts(self), CurrentFunctions(self.coordinator)
         self.pubsub.listen(self.coordinator)
+        key_uses.listen(self.coordinator)
         self.audience = Audience(
             self.coordinator.roster, self.coordinator.cluster.identity, self.coordinator.common
         )

@@ -29,6 +29,7 @@ from trio_dynomite.data.uses import Uses
 from trio_dynomite.errors import CommandError, ProtocolError, TooMuchInputError, UnreadableError
 from trio_dynomite.model import Level
 from trio_dynomite.protocol import replies
+from trio_dynomite.protocol.calls import AskUse
 from trio_dynomite.protocol.foreign import ForeignProtocolError
 from trio_dynomite.protocol.replies import is_failure
 from trio_dynomite.protocol.requests import Limits, RequestReader
@@ -36,12 +37,13 @@ from trio_dynomite.server import (
     current_functions,
     failures,
     guards,
+    key_uses,
     libraries,
     peer_users,
     permission,
     transaction,
 )
-from trio_dynomite.server.deferred import intercept
+from trio_dynomite.server.deferred import intercept, reply_of
 from trio_dynomite.server.lua import for_nodes
 from trio_dynomite.server.modes import (
     GATED,
@@ -611,7 +613,11 @@ class Session(Paced):
                 self.share = self.share_for(spec)
             self._is_apart = was_apart or bool(self.modes & QUIET)
             router: Router = self.server.coordinator.router
-            if self.database or spec.name in _CHANGED or max(args) >= MARK or self.server.homes.concern(self):
+            if spec.name in key_uses.COMMANDS and self.server.coordinator.keyspace.accesses is not None:
+                reply = reply_of(self, partial(self._ask_for_uses, spec, args))
+            elif (
+                self.database or spec.name in _CHANGED or max(args) >= MARK or self.server.homes.concern(self)
+            ):
                 router, reply = self._submit_changed(spec, args)
             else:
                 reply = router.submit(spec, args, self)
@@ -641,6 +647,12 @@ class Session(Paced):
             self.server.statistics.tallies.failed(spec.name, str(refusal))
             return self.server.coordinator.router, replies.error(str(refusal))
         return router, router.submit(named, words, self)
+
+    def _ask_for_uses(self, spec: CommandSpec, args: list[bytes], done: Callable[[bytes], None]) -> None:
+        call = AskUse(name_of(self.database, args[2]), spec.name == key_uses.FREQ)
+        then = partial(key_uses.ask_replicas, self.server.coordinator, call, done)
+        if (reply := intercept(self, lambda: self._submit_changed(spec, args)[1], then)) is not None:
+            then(reply)
 
     def _execute_tracked(self, spec: CommandSpec, args: list[bytes]) -> bytes | None:
         table = self.server.tracking
