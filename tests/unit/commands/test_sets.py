@@ -140,7 +140,7 @@ def test_small_set_of_integers_is_listed_in_ascending_order(run: Run, line: str)
 
 def test_small_set_of_integers_is_scanned_in_one_page(run: Run) -> None:
     run("SADD key", *ASCENDING)
-    assert run("SSCAN key 0 COUNT 1") == page(0, ASCENDING)
+    assert run("SSCAN key 0 COUNT 1") == run("SSCAN key 7 COUNT 1") == page(0, ASCENDING)
     assert run("SSCAN key 0 MATCH -[12]") == page(0, [b"-2", b"-1"])
 
 

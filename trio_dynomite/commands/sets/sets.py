@@ -126,8 +126,8 @@ def sscan(ks: Keyspace, args: list[bytes]) -> bytes:
     if not len(view):
         return EMPTY_PAGE
     options = scan_options(args)
-    if cursor == 0 and is_intset(view):
-        members = sorted(view, key=int)
+    if is_intset(view):  # at any cursor, as in Redis
+        cursor, members = 0, sorted(view, key=int)
     else:
         cursor, members = view.scan(cursor, options.count)
     return page(cursor, [member for member in members if options.picks(member)])
