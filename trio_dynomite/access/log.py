@@ -51,6 +51,8 @@ class AccessLog:
     """Newest first."""
     counts: Counter[Reason] = field(factory=Counter)
     """Refusals since the node started, for INFO."""
+    length_max: int = LENGTH_MAX
+    """As in Valkey, a lower one applies at the next refusal."""
     _next: int = 0
 
     def note(self, reason: Reason, context: str, what: bytes, user: bytes, client: str, now_ms: int) -> None:
@@ -67,7 +69,7 @@ class AccessLog:
         else:
             self._next += 1
         self.entries.insert(0, entry)
-        del self.entries[LENGTH_MAX:]
+        del self.entries[self.length_max :]
 
     def reset(self) -> None:
         """Delete the entries."""

@@ -203,6 +203,15 @@ def test_requirepass_is_the_default_users_password(subject: Subject, root: Clien
     assert subject.client()("GET", "k") is None
 
 
+def test_acllog_max_len_bounds_the_log(subject: Subject, root: Client) -> None:
+    root("CONFIG", "SET", "acllog-max-len", "3")
+    for name in "abcde":
+        subject.client("10.0.0.9:7").error("AUTH", name, "wrong")
+
+    assert len(root("ACL", "LOG")) == 3
+    assert root("CONFIG", "GET", "acllog-max-len") == [b"acllog-max-len", b"3"]
+
+
 def test_acl_log_names_the_user_and_what_was_refused(subject: Subject, root: Client) -> None:
     make(root, "alice", "on >a +@all -del ~a")
     client = subject.client("10.0.0.9:7")

@@ -40,7 +40,6 @@ Act = Callable[[], None]
 CONSTANTS: Mapping[str, str] = {
     "acl-pubsub-default": "resetchannels",
     "aclfile": "",
-    "acllog-max-len": "128",
     "appendonly": "no",
     "protected-mode": "no",
     "save": "",
@@ -122,6 +121,11 @@ def _set_request_timeout(server: Server, value: bytes) -> Act:
 def _set_timeout(server: Server, value: bytes) -> Act:
     seconds = number_within(value, 0, _INT_MAX)
     return lambda: server.idle.set_timeout(seconds)
+
+
+def _set_acl_log_length(server: Server, value: bytes) -> Act:
+    length = number_within(value, 0, 2**63 - 1)
+    return lambda: setattr(server.users.log, "length_max", length)
 
 
 def _set_keepalive(server: Server, value: bytes) -> Act:
@@ -231,6 +235,7 @@ def _set_password(server: Server, value: bytes) -> Act:
 
 
 _SETTERS: Mapping[str, Callable[[Server, bytes], Act]] = {
+    "acllog-max-len": _set_acl_log_length,
     "client-output-buffer-limit": _set_output_limit,
     "commandlog-execution-slower-than": _set_slow_threshold,
     "commandlog-slow-execution-max-len": _set_slow_entries,
@@ -269,6 +274,7 @@ def _live(server: Server) -> dict[str, str]:
     coordinator, limits, timeouts = server.coordinator, server.settings.limits, server.settings.timeouts
     node = coordinator.node
     return {
+        "acllog-max-len": str(server.users.log.length_max),
         "availability-zone": node.rack,
         "bind": server.settings.node(node.name).host,
         "client-output-buffer-limit": format_limits(server.pushes_limits),
