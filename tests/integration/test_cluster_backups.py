@@ -15,7 +15,7 @@ from tests.integration.admin_port import get, has_problem, request
 from tests.integration.cluster import QUORUM, Writers, client, set_all
 from tests.integration.every_type import WRITES, look
 from tests.integration.s3 import BUCKET, s3_server
-from trio_dynomite.backup.manifest import MARKER
+from trio_dynomite.data.databases import RESTORING
 from trio_dynomite.testing.local import HOST, wait_until
 
 pytestmark = pytest.mark.integration
@@ -80,7 +80,7 @@ def test_six_nodes_under_writes_are_restored_into_three_with_another_engine(make
     assert (done.returncode, made["nodes"]) == (0, ["node5", "node6"]), said(done)
     assert node.command("MGET", *acknowledged) == [*acknowledged.values()]
     assert all([int(node.command("GET", name)) >= count for name, count in counted.items()])
-    assert (look(node)[1:], node.command("FCALL", "one", 0), node.command("GET", MARKER)) == (
+    assert (look(node)[1:], node.command("FCALL", "one", 0), node.command("GET", RESTORING)) == (
         expected,
         1,
         None,
@@ -202,6 +202,22 @@ def test_replace_deletes_nothing_for_a_backup_of_a_namesake_or_one_that_does_not
     assert (restore(cluster, path, "--replace").returncode, node.command("DBSIZE")) == (0, 300)
 
 
+@pytest.mark.sampled
+@pytest.mark.parametrize("engine", ["memory", "redis"])
+def test_a_cache_does_not_evict_the_key_of_an_unfinished_restore(make_cluster, engine):
+    limited = {
+        "memory": {"limits": {"max_memory": "8mb", "max_memory_policy": "allkeys-lru"}},
+        "redis": {"redis": {"memory": "8mb", "memory_policy": "allkeys-lru"}},
+    }
+    node = make_cluster(SINGLE, sections(engine, **limited[engine]))["node1"]
+    node.command("SET", RESTORING, "a backup")
+    for number in range(600):
+        node.command("SET", number, bytes(50_000))
+
+    assert (node.command("DBSIZE") < 400, node.command("EXISTS", RESTORING)) == (True, 1)
+    wait_until(lambda: has_problem(node, "restore_unfinished"), "the restore is reported")
+
+
 def test_the_database_setup_undoes_a_flushall_of_a_hash_above_the_limit(tmp_path, hold_ports):
     def typed(*words):
         done = forking.run(*words, cwd=tmp_path)
@@ -233,7 +249,7 @@ def test_restore_passes_over_a_node_that_hangs(make_cluster, tmp_path):
     node = (cluster := make_cluster(None, sections(**SUSPICIOUS)))["node2"]
     node.command("SET", "kept", "1")
     backup(cluster, tmp_path)
-    node.command("SET", MARKER, "of an abandoned restore")
+    node.command("SET", RESTORING, "of an abandoned restore")
     node.command("FLUSHALL")
     backup(cluster, tmp_path)
     cluster["node1"].freeze()

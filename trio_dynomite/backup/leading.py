@@ -13,10 +13,11 @@ from attrs import define, field
 from trio_dynomite import __version__
 from trio_dynomite.backup import catalog, manifest
 from trio_dynomite.backup.destination import Destination
-from trio_dynomite.backup.manifest import MARKER, PARTS, SUFFIX, Manifest, Part
+from trio_dynomite.backup.manifest import PARTS, SUFFIX, Manifest, Part
 from trio_dynomite.backup.sending import UNASKED_S, Survey
 from trio_dynomite.backup.uploading import in_thread
 from trio_dynomite.cluster.links.link import LOST
+from trio_dynomite.data.databases import RESTORING
 from trio_dynomite.errors import BackupError
 from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.calls import BackupRun, NodeCall, SendPart, SentPart
@@ -33,7 +34,7 @@ Rack = tuple[str, ...]
 OLD_VERSION = "backups of the cluster need version 0.4.0 on all nodes"
 _RESTORING = (
     "the cluster is not backed up while it is restored. If `restore --cluster` was interrupted, run it again,"
-    f" or delete the key {MARKER.decode()}"
+    f" or delete the key {RESTORING.decode()}"
 )
 _ATTEMPTS = 3
 _ASK_S = 0.2

@@ -10,8 +10,6 @@ from trio_dynomite.errors import BackupError
 
 FORMAT = 1
 SUFFIX, PARTS = ".json", "parts"
-MARKER = b"trio-dynomite:restoring"
-"""The key that names a backup while that is restored."""
 _Name = Annotated[str, msgspec.Meta(pattern=r"^(?!\.\.?$)[^/\x00]+$")]
 """It becomes a part of a path."""
 

@@ -16,10 +16,10 @@ import trio
 from attrs import define, field
 from msgspec.structs import replace
 
-from trio_dynomite.backup.manifest import MARKER, Part
+from trio_dynomite.backup.manifest import Part
 from trio_dynomite.backup.uploading import Known, Upload
 from trio_dynomite.coordinator.catching_up import CatchUp
-from trio_dynomite.data.databases import commit_log_of
+from trio_dynomite.data.databases import RESTORING, commit_log_of
 from trio_dynomite.data.record import COUNTS, VALUE
 from trio_dynomite.errors import BackupError, is_bug, reason_of
 from trio_dynomite.protocol.calls import SendPart, SentPart
@@ -113,14 +113,14 @@ class Sender:
         table, store = self.coordinator.table, self.coordinator.store
         self.make_saver()
         names = [commit_log_of(datacenter) for datacenter in table.ring.owning_datacenters]
-        names = [name for name in [*names, MARKER] if table.of_key(name).is_replica]
+        names = [name for name in [*names, RESTORING] if table.of_key(name).is_replica]
         await self._catch_up(job, set(map(store.slot_of, names)))
 
         def read() -> Survey:
             found = Survey([])
             for name in names:
                 record = store.get(store.slot_of(name), name)
-                if name == MARKER:
+                if name == RESTORING:
                     found.is_restoring = record[VALUE] is not None
                 elif record[VALUE] is not None:
                     found.commit_logs += record[COUNTS].items

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from attrs import define
 
-from trio_dynomite.backup.manifest import MARKER
+from trio_dynomite.data.databases import RESTORING
 from trio_dynomite.data.record import VALUE
 from trio_dynomite.model import NodeState
 from trio_dynomite.storage.backup_names import time_in
@@ -32,11 +32,11 @@ class UnfinishedRestore:
     def _look(self) -> None:
         coordinator, store, self._is_fetching = self.coordinator, self.coordinator.store, False
         serves = coordinator.own.state is NodeState.NORMAL and store.capabilities.is_scannable
-        if not (serves and coordinator.table.of_key(MARKER).is_primary):
+        if not (serves and coordinator.table.of_key(RESTORING).is_primary):
             self._backup = ""
-        elif not store.when_here([MARKER], self._look):
+        elif not store.when_here([RESTORING], self._look):
             self._is_fetching = True
-        elif (value := store.get(store.slot_of(MARKER), MARKER)[VALUE]) is None:
+        elif (value := store.get(store.slot_of(RESTORING), RESTORING)[VALUE]) is None:
             self._backup = ""
         else:  # any client may have written it
             name = value[:100].decode(errors="replace") if isinstance(value, bytes) else ""

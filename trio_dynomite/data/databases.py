@@ -16,6 +16,8 @@ MARK = b"\xff{db"
 """The prefix of names with a database. Names that sort before it have none."""
 HIDDEN = 1_000_000_000
 """The lowest number of a hidden database."""
+RESTORING = b"trio-dynomite:restoring"
+"""The key that names a backup while that is restored."""
 _NUMBERED = re.compile(rb"\xff\{db(0|[1-9][0-9]{0,9})\}")
 
 
@@ -54,6 +56,11 @@ def within(database: int, names: Iterable[bytes]) -> list[bytes]:
 def is_hidden(name: bytes) -> bool:
     """Whether a name is one that clients never see."""
     return name >= MARK and split(name)[0] >= HIDDEN
+
+
+def is_never_evicted(name: bytes) -> bool:
+    """Whether the cluster itself depends on a record. `native/eviction.pyx` has the same rule."""
+    return name == RESTORING or is_hidden(name)
 
 
 def hidden_prefix(datacenter: str) -> bytes:

@@ -2,6 +2,9 @@
 
 cimport cython
 from libc.stdint cimport int64_t
+from libc.string cimport memcmp
+
+from trio_dynomite.data.databases import RESTORING
 
 from trio_dynomite.native.buffers cimport add, release
 from trio_dynomite.native.clients cimport ReplicaSet
@@ -15,6 +18,8 @@ from trio_dynomite.native.usage cimport Judge, Usage
 cdef enum:
     BEFORE_A_WRITE = 20
     BYTES_A_KEY = 32
+
+cdef bytes _RESTORING = RESTORING
 
 
 @cython.final
@@ -35,6 +40,8 @@ cdef class Evictor(Judge):
             return False
         if mark_size(key_of(entry), entry.key_size) == HIDDEN_MARK:
             return False  # a hidden name, whose database has ten digits
+        if entry.key_size == len(_RESTORING) and not memcmp(key_of(entry), <const char*>_RESTORING, entry.key_size):
+            return False
         if self.keyspace.is_locked(key_of(entry), entry.key_size):
             if self.owner.is_held((<const char*>key_of(entry))[:entry.key_size]):
                 return False

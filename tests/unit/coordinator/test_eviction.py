@@ -6,6 +6,7 @@ import pytest
 
 from tests.unit.coordinator.lone_node import lone_node
 from trio_dynomite.coordinator.limits.eviction import OOM
+from trio_dynomite.data.databases import RESTORING
 from trio_dynomite.model import Level
 from trio_dynomite.native import why_missing
 from trio_dynomite.testing.layouts import layout
@@ -229,6 +230,15 @@ def test_volatile_policy_does_not_evict_a_key_whose_expiry_was_removed() -> None
     lone.ask(b"SET", b"b", VALUE)
     assert lone.ask(b"SET", b"c", VALUE).args[0] == OOM
     assert lone.coordinator.eviction.evicted == evicted
+
+
+@pytest.mark.parametrize("policy", ["allkeys-lru", "allkeys-random"])
+def test_the_key_of_an_unfinished_restore_is_not_evicted(policy: str) -> None:
+    lone = lone_node()
+    lone.coordinator.eviction.configure(limit=2000, policy=policy)
+    for key in [RESTORING, *[b"%d" % number for number in range(200)]]:
+        lone.ask(b"SET", key, VALUE)
+    assert (lone.coordinator.eviction.evicted > 150, lone.ask(b"EXISTS", RESTORING)) == (True, 1)
 
 
 def test_evictions_are_published_to_subscribers() -> None:

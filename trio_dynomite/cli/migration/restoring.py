@@ -26,7 +26,7 @@ from trio_dynomite.admin import words
 from trio_dynomite.backup import catalog
 from trio_dynomite.backup.addresses import opened, split
 from trio_dynomite.backup.destination import Destination
-from trio_dynomite.backup.manifest import MARKER, SUFFIX, Manifest, Part
+from trio_dynomite.backup.manifest import SUFFIX, Manifest, Part
 from trio_dynomite.backup.uploading import in_thread
 from trio_dynomite.cli.migration import target
 from trio_dynomite.cli.migration.arguments import is_configuration, target_options
@@ -53,6 +53,7 @@ from trio_dynomite.client.errors import ClientError
 from trio_dynomite.commands.dump.export import Request
 from trio_dynomite.config import load
 from trio_dynomite.config.checks import install_command
+from trio_dynomite.data.databases import RESTORING
 from trio_dynomite.errors import BackupError, ConfigError, MigrationError
 from trio_dynomite.storage.backup_names import time_in
 from trio_dynomite.storage.files import free_bytes
@@ -134,7 +135,7 @@ class _Restore:
     async def _restore(self, copy: Copy, source: Destination, name: str, folder: Path) -> Outcome:
         cluster, found = copy.target, await in_thread(catalog.catalog, source)
         await cluster.inspect()
-        begun = (await _ask(cluster, "GET", MARKER) or b"").decode(errors="replace")
+        begun = (await _ask(cluster, "GET", RESTORING) or b"").decode(errors="replace")
         own = await _restored(cluster)
         backup = catalog.chosen(found, name or (begun if begun in found else ""), str(source), own)
         self.path, copy.expected = f"{source}/{backup.name}", backup.keys
@@ -148,13 +149,13 @@ class _Restore:
         self.has_begun = True
         if self.options.replace:
             await _ask(cluster, "FLUSHALL")
-            await _ask(cluster, "SET", MARKER, backup.name)
+            await _ask(cluster, "SET", RESTORING, backup.name)
             await _ask(cluster, "FUNCTION", "FLUSH")
             await trio.sleep(_FLUSH_S)
-        await _ask(cluster, "SET", MARKER, backup.name)
+        await _ask(cluster, "SET", RESTORING, backup.name)
         copy.began_s = time.monotonic()
         await copy.run(self._pieces(source, backup, folder))
-        await _ask(cluster, "DEL", MARKER)
+        await _ask(cluster, "DEL", RESTORING)
         return await copy.compare(None, None)
 
     async def _refuse_keys(self, cluster: target.Target, *, may_have_keys: bool) -> None:
@@ -168,7 +169,9 @@ class _Restore:
     ) -> None:
         """Open all parts. Before keys are deleted, also read every key, and see whether it fits."""
         _check_readable(backup)
-        (probe,) = await cluster.execute(0, [("RESTORE", MARKER, 0, "")])  # no payload, so it changes nothing
+        (probe,) = await cluster.execute(
+            0, [("RESTORE", RESTORING, 0, "")]
+        )  # no payload, so it changes nothing
         if str(probe).startswith("NOPERM"):
             raise MigrationError(f"{cluster.name} has refused RESTORE: {probe}")
         fit = Fit([*cluster.nodes.values()], {*cluster.databases}, cluster.longest)

@@ -20,7 +20,7 @@ from attrs import define, field
 
 from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.coordinator.requests.internal_commands import TRANSACTION, needs_memory
-from trio_dynomite.data.databases import is_hidden
+from trio_dynomite.data.databases import is_never_evicted
 from trio_dynomite.data.record import is_live
 from trio_dynomite.protocol.calls import KeysRead
 from trio_dynomite.protocol.frames import Ability
@@ -324,7 +324,7 @@ class Eviction:
     def may_evict(self, key: bytes) -> bool:
         """Whether this node may evict a key now."""
         store = self.store
-        if not self.table.of_key(key).is_ready or self.is_held(key) or is_hidden(key):
+        if not self.table.of_key(key).is_ready or self.is_held(key) or is_never_evicted(key):
             return False
         return is_live(store.get(store.slot_of(key), key), self.keyspace.now_ms)
 

@@ -23,7 +23,7 @@ from attrs import define
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.coordinator.requests.request import ReplyTo, Request
-from trio_dynomite.data.databases import is_hidden
+from trio_dynomite.data.databases import is_never_evicted
 from trio_dynomite.data.record import EXPIRES, is_live
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.replies import integer
@@ -204,7 +204,7 @@ class ServerEviction:
         coordinator = self.coordinator
         return (
             coordinator.table.of_key(key).is_replica
-            and not is_hidden(key)
+            and not is_never_evicted(key)
             and not coordinator.eviction.is_held(key)
         )
 
