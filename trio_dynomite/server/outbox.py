@@ -127,6 +127,10 @@ class Outbox:
         of them."""
         return self.server.coordinator.store.capabilities.is_remote
 
+    def is_next(self, place: Place) -> bool:
+        """Whether all replies before that of `place` have gone to the pipe."""
+        return bool(self._queue) and self._queue[0] is place
+
     @property
     def is_waiting(self) -> bool:
         """Whether a reply is still missing."""

@@ -15,6 +15,7 @@ from trio_dynomite.cli.migration.entries import Entry
 from trio_dynomite.cli.migration.rdb_file import RdbFile, verify
 from trio_dynomite.commands.dump import export
 from trio_dynomite.commands.dump.dump import decode
+from trio_dynomite.server.answers import sync as transfer
 
 pytestmark = pytest.mark.slow
 
@@ -103,6 +104,34 @@ def test_sync_reads_no_keys_while_its_client_reads_nothing(client: ClusterClient
     (reader,) = [one for one in client.session.server.sessions.values() if one.name == b"sync"]
     assert reader.commands == 0
     client.cluster.turn(client.name, lambda: client.session.closed("it has left"))
+
+
+@pytest.mark.usefixtures("few_slots")
+@pytest.mark.parametrize("words", ["SET k", "RPUSH k", "SADD k", "HSET k f", "ZADD k 1", "XADD k 1-1 f"])
+def test_a_long_value_is_sent_as_the_client_reads_it(words: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(transfer, "_AHEAD_BYTES", 10_000)
+    monkeypatch.setattr(transfer, "_SLICE_BYTES", 10_000)
+    cluster = Cluster()
+    client = cluster.client(cluster.names[0])
+    client(*words.split(), Random(1).randbytes(100_000))
+    expected, wire = client("DUMP", "k"), client.wire
+    assert client("CONFIG", "SET", "client-output-buffer-limit", "normal 5000 0 0") == b"OK"
+    client("REPLCONF", "capa", "eof")
+    wire.sent.clear()
+
+    def write(self: Any, data: bytes) -> None:
+        self.sent.append(data)
+        self.unsent += len(data)
+
+    monkeypatch.setattr(type(wire), "write", write)
+    client.send("SYNC")
+    while not client.session.is_closing:
+        wire.unsent = 0
+        cluster.pass_time(0.05)
+        assert wire.unsent <= 20_000
+
+    found = values(b"".join(wire.sent).partition(b"\r\n")[2][:-40])
+    assert digest(Entry(0, b"k", *found[b"k"])) == digest(Entry(0, b"k", expected))
 
 
 def test_a_replica_is_refused_also_when_it_falls_back_to_sync(client: ClusterClient) -> None:

@@ -2,11 +2,15 @@
 
 A session of the same user reads the keys, a few in each turn (`commands/dump/export.py`). So permissions
 apply to each key, and at a `shard_port` the file has only that node's keys.
+
+The file is a reply, so the limits for unread messages do not apply. It goes out in slices, as the client
+reads it.
 """
 
 from __future__ import annotations
 
 import hashlib
+from collections import deque
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 
@@ -25,7 +29,8 @@ if TYPE_CHECKING:
 _INSTEAD = "a node cannot have replicas of Redis; `trio-dynomite export` and `redis-cli --rdb` copy all data"
 _EOF, _PSYNC = b"eof", b"psync"
 _AHEAD_BYTES = 8 << 20
-"""With more unsent bytes, no more keys are read."""
+"""With more unsent bytes, the transfer waits."""
+_SLICE_BYTES = 1 << 20
 _WAIT_S = 0.01
 _FIRST_BYTES = 1 << 16
 """The file is held back until it has this size, since only until then an error can be a reply."""
@@ -70,7 +75,10 @@ class _Transfer:
     _asked: int = 0
     _held: list[bytes] = field(factory=list)
     _held_bytes: int = 0
+    _due: deque[memoryview] = field(factory=deque)
+    """Slices that the client has no room for yet. No keys are read meanwhile."""
     _has_begun: bool = False
+    _is_read: bool = False
     _is_over: bool = False
 
     def begin(self) -> None:
@@ -111,9 +119,19 @@ class _Transfer:
         if client.is_closing or self._is_over:
             self._end()
             return
-        if client.pipe.unsent > min(_AHEAD_BYTES, server.settings.limits.client_output):
+        is_behind = client.pipe.unsent > min(_AHEAD_BYTES, server.settings.limits.client_output)
+        if is_behind or not client.is_next(self.place):
             server.after(_WAIT_S, self._step)
-            return
+        elif self._due:
+            client.pipe.write(bytes(self._due.popleft()))
+            server.coordinator.turn.soon(self._step)
+        elif self._is_read:
+            self._finish()
+        else:
+            self._read()
+
+    def _read(self) -> None:
+        client, server = self.client, self.client.server
         replies, self._replies = self._replies, []
         try:
             step = self.steps.send(replies or None)
@@ -123,7 +141,9 @@ class _Transfer:
                 self._send(step)
                 server.coordinator.turn.soon(self._step)
         except StopIteration:
-            self._finish()
+            self._is_read = True
+            self._flush()
+            server.coordinator.turn.soon(self._step)
         except MigrationError as failure:
             if self._has_begun:
                 server.coordinator.log("client.sync_failed", address=client.address, reason=str(failure))
@@ -152,8 +172,9 @@ class _Transfer:
     def _flush(self) -> None:
         if not self._has_begun:
             has_mark = _EOF in self.client.replication
-            self.client.push(b"$EOF:%s\r\n" % self._mark if has_mark else b"$%d\r\n" % self._held_bytes)
-        self.client.push(b"".join(self._held))
+            self._held.insert(0, b"$EOF:%s\r\n" % self._mark if has_mark else b"$%d\r\n" % self._held_bytes)
+        data = memoryview(b"".join(self._held))
+        self._due += [data[at : at + _SLICE_BYTES] for at in range(0, len(data), _SLICE_BYTES)]
         self._held, self._held_bytes, self._has_begun = [], 0, True
 
     @property
@@ -164,7 +185,6 @@ class _Transfer:
 
     def _finish(self) -> None:
         self._end()
-        self._flush()
         self.place.done(self._mark if _EOF in self.client.replication else b"")
         self.client.end()
 
