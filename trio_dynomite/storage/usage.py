@@ -19,6 +19,8 @@ from trio_dynomite.data.stamp import HybridClock, milliseconds
 from trio_dynomite.storage.sizes import dead_weight, weight
 
 NO_EVICTION = "noeviction"
+SLACK = 0.25
+"""A node that evicts may exceed its limit by this part, while other primaries make room."""
 NEW = 5
 """The LFU counter of an unused key; with 0, it would be evicted next."""
 _MOST = 255

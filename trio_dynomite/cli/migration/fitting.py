@@ -1,23 +1,27 @@
 """Whether a cluster can hold some keys, as far as that can be known before they are written. No I/O.
 
-The sizes are lower bounds, so that nothing is refused that would fit.
+A node's memory is counted by the node's own code (`weighing.py`). What a storage server or a disk needs is
+not ours to count. These sizes are lower bounds, so that nothing is refused that would fit.
 """
 
 from __future__ import annotations
 
 import zlib
 from collections import defaultdict
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from math import inf
 
-from attrs import define
+from attrs import define, field
 
 from trio_dynomite.admin.words import size
 from trio_dynomite.cli.migration.entries import Entry, Item
 from trio_dynomite.cli.migration.large import TooLongError, steps_of
+from trio_dynomite.cli.migration.weighing import Weigher
 from trio_dynomite.commands.dump.values import STRING
 from trio_dynomite.commands.refusals import STRINGS_ONLY
 from trio_dynomite.model import ENGINES
+from trio_dynomite.native import why_missing
+from trio_dynomite.storage.usage import NO_EVICTION, SLACK
 from trio_dynomite.wording import quoted_text
 
 Facts = Mapping[str, str]
@@ -29,6 +33,33 @@ _SAMPLE_BYTES = 1 << 16
 
 
 @define(eq=False)
+class _Memory:
+    """The bytes of keys, by one measure."""
+
+    weigh: Callable[[Entry], int]
+    needed: int = 0
+    """Without the largest key, since a node takes one more write for as long as it is below its limit."""
+    _largest: int = 0
+
+    def add(self, entry: Entry) -> None:
+        smaller, self._largest = sorted((self._largest, self.weigh(entry)))
+        self.needed += smaller
+
+
+def _least_bytes(entry: Entry) -> int:
+    return _KEY_BYTES + len(entry.key) + len(entry.payload)
+
+
+def _is_native(node: Facts) -> bool | None:
+    """Which of our stores counts a node's memory; None if it has no such limit, or we lack its core."""
+    if node.get("storage_engine", "memory") != "memory" or not int(node.get("maxmemory", 0)):
+        return None
+    if node.get("trio_dynomite_core", "native") != "native":
+        return False
+    return None if why_missing() else True
+
+
+@define(eq=False)
 class Fit:
     """Adds up what keys need of a cluster."""
 
@@ -37,10 +68,15 @@ class Fit:
     databases: Collection[int]
     longest: int
     """The bytes of one argument."""
-    memory: int = 0
-    """Without the largest key, since a node takes one more write for as long as it is below its limit."""
     disk: int = 0
-    _largest: int = 0
+    _memories: dict[bool | None, _Memory] = field(init=False)
+    """By `_is_native`."""
+
+    def __attrs_post_init__(self) -> None:
+        self._memories = {
+            kind: _Memory(_least_bytes if kind is None else Weigher(is_native=kind).weigh)
+            for kind in set(map(_is_native, self.nodes))
+        }
 
     def add(self, items: Iterable[Item]) -> str:
         """Count keys. Returns why the cluster would refuse one of them, or ""."""
@@ -52,8 +88,8 @@ class Fit:
             if why := self._refusal(entry, has_types=has_types):
                 return f"the key {quoted_text(entry.key[:100])} of database {entry.database}: {why}"
             length = len(entry.payload)
-            smaller, self._largest = sorted((self._largest, _KEY_BYTES + len(entry.key) + length))
-            self.memory += smaller
+            for memory in self._memories.values():
+                memory.add(entry)
             if length > _SAMPLE_BYTES:
                 self.disk += len(zlib.compress(entry.payload[:_SAMPLE_BYTES], 1)) * length // _SAMPLE_BYTES
             else:
@@ -79,19 +115,23 @@ class Fit:
         if not racks or any([sum([share for share, _ in rack]) >= 1 for rack in racks]):
             return ""
         best = max(racks, key=lambda rack: sum([share for share, _ in rack]))
-        need, what, remedy = best[0][1]
-        has = size(round(sum([share for share, _ in best]) * need))
+        need, what, remedy, _ = best[0][1]
+        has = size(sum([room for _, (*_, room) in best]))
         return f"its keys need at least {size(need)} of {what}, but a rack has {has}: {remedy}, or add nodes"
 
-    def _room(self, node: Facts) -> tuple[float, tuple[int, str, str]]:
-        """The share of the keys that a node can hold, and how to describe what it lacks."""
+    def _room(self, node: Facts) -> tuple[float, tuple[int, str, str, int]]:
+        """The share of the keys that a node can hold, and to describe a lack: need, of what, remedy, room."""
         if "rocksdb_room_bytes" in node:
             room = int(node["rocksdb_room_bytes"]) + int(node.get("rocksdb_tables_bytes", 0))
-            return room / self.disk if self.disk else inf, (self.disk, "disk", "free some space")
+            return room / self.disk if self.disk else inf, (self.disk, "disk", "free some space", room)
         on_server = int(node.get("storage_server_maxmemory", 0))
         room = on_server or int(node.get("maxmemory", 0))
         remedy = "give the storage servers more" if on_server else "raise limits.max_memory"
-        return room / self.memory if room and self.memory else inf, (self.memory, "memory", remedy)
+        needed = self._memories[kind := _is_native(node)].needed
+        # A full cache can be above its limit, and its own backup must fit.
+        if kind is not None and node.get("maxmemory_policy", NO_EVICTION) != NO_EVICTION:
+            return room * (1 + SLACK) / needed if needed else inf, (needed, "memory", remedy, room)
+        return room / needed if room and needed else inf, (needed, "memory", remedy, room)
 
 
 def _racks(nodes: Collection[Facts]) -> list[set[str]]:

@@ -29,7 +29,7 @@ from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.expiry import expire
 from trio_dynomite.storage.memory import MemoryStore, NativeStore
 from trio_dynomite.storage.scale import Scale
-from trio_dynomite.storage.usage import NO_EVICTION, HotKeys
+from trio_dynomite.storage.usage import NO_EVICTION, SLACK, HotKeys
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.links.broadcast import Broadcasts
@@ -51,8 +51,8 @@ _BEFORE_A_WRITE, _BYTES_A_KEY = 20, 32
 _IN_A_TURN = 200
 _COUNTED_IN_A_TURN = 2000
 _DRAWS_MAX = 256
-_SLACK, _FAIR = 0.25, 0.9
-"""A primary with less than 90 % of its share of the keys lets the others evict, for up to this excess."""
+_FAIR = 0.9
+"""A primary with less than 90 % of its share of the keys lets the others evict, for up to `SLACK`."""
 _SLACK_EVERY_S = 0.25
 _SURCHARGE = 220
 """About the bytes that a string takes more without the native core."""
@@ -245,7 +245,7 @@ class Eviction:
                 keys[replica_set.is_ready] += store.key_count(first, last)
                 slots[replica_set.is_ready] += last + 1 - first
         fairness = keys[True] * sum(slots) / max(1, slots[True] * sum(keys))
-        usage.limit += int(self.limit * _SLACK * max(0.0, _FAIR - fairness))
+        usage.limit += int(self.limit * SLACK * max(0.0, _FAIR - fairness))
 
     # When
 
@@ -293,7 +293,7 @@ class Eviction:
         takes_any = self.policy.startswith("allkeys")
         if takes_any and self.share < 1:
             return True
-        if self.policy == NO_EVICTION or self.used > self.limit * (1 + _SLACK * _FAIR):
+        if self.policy == NO_EVICTION or self.used > self.limit * (1 + SLACK * _FAIR):
             return False
         return bool(self.share < 1 or self.store.hidden.records) and (takes_any or any(self.store.dated[:]))
 

@@ -1,5 +1,6 @@
 """What is known not to fit into a cluster is found before a restore deletes anything."""
 
+import re
 from random import Random
 
 import pytest
@@ -7,10 +8,12 @@ import pytest
 from tests.unit.cli.migration.test_large import made
 from trio_dynomite.cli.migration.entries import Entry
 from trio_dynomite.cli.migration.fitting import Fit
+from trio_dynomite.native import why_missing
 from trio_dynomite.testing.sim_cluster import SimCluster
 
 NOISE, ZEROS = Random(1).randbytes(100_000), bytes(100_000)
 PIECE = 10_000
+CORE = "Python" if why_missing() else "native"
 
 
 def node(name: str, **more: object) -> dict[str, str]:
@@ -35,8 +38,12 @@ def node(name: str, **more: object) -> dict[str, str]:
         ([node("a1", rocksdb_room_bytes=60_000)], NOISE, "of disk"),
         ([node("a1", rocksdb_room_bytes=60_000)], ZEROS, ""),
         ([node("a1", rocksdb_room_bytes=60_000, rocksdb_tables_bytes=60_000)], NOISE, ""),
+        ([node("a1", maxmemory=80_000)], NOISE, "a rack has 78"),
+        ([node("a1", maxmemory=80_000, maxmemory_policy="allkeys-lru")], NOISE, ""),
+        ([node("a1", maxmemory=60_000, maxmemory_policy="allkeys-lru")], NOISE, "a rack has 59"),
+        ([node("a1", maxmemory=60_000, trio_dynomite_core="Python: not compiled")], NOISE, "of memory"),
     ],
-    ids=range(9),
+    ids=range(13),
 )
 def test_keys_must_have_room_in_a_rack(nodes: list[dict[str, str]], value: bytes, why: str) -> None:
     fit = Fit(nodes, [0], 1 << 20)
@@ -58,6 +65,34 @@ def test_keys_of_a_full_node_fit_into_it(size: int) -> None:
     fit.add([Entry(0, key.encode(), made([["SET", "k", value]]).payload) for key in keys])
 
     assert (bool(keys), fit.why_no_room()) == (True, "")
+
+
+@pytest.mark.usefixtures("few_slots")
+@pytest.mark.parametrize("count", [1, 200])
+@pytest.mark.parametrize(
+    "words",
+    [
+        "SADD {0} {1}",
+        "ZADD {0} {1} m{1}",
+        "HSET {0} {1} v",
+        "RPUSH {0} {1}",
+        "XADD {0} * f {1}",
+        "SET {0} {1} EX 99",
+    ],
+)
+def test_keys_weigh_what_the_node_counts(words: str, count: int) -> None:
+    cluster, keys = SimCluster.started("a1"), ["k0", "k1", "k2", "k3"]
+    cluster.ask("a1", "CONFIG SET maxmemory 1000000000")
+    entries = [made([words.format(key, one).split() for one in range(count)]) for key in keys]
+    for one in range(count):
+        cluster.ask("a1", words.format("k0", one))
+    used = int(re.findall(r"used_memory_keys:(\d+)", str(cluster.ask("a1", "INFO memory")))[0])
+
+    def is_refused(limit: float) -> bool:
+        fit = Fit([node("a1", maxmemory=int(limit), trio_dynomite_core=CORE)], [0], 1 << 20)
+        return bool(fit.add(entries) or fit.why_no_room())
+
+    assert (is_refused(3 * used), is_refused(3 * used * 0.9)) == (False, True)
 
 
 def test_a_key_that_the_cluster_would_refuse_is_named() -> None:
