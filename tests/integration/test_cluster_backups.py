@@ -218,6 +218,20 @@ def test_a_cache_does_not_evict_the_key_of_an_unfinished_restore(make_cluster, e
     wait_until(lambda: has_problem(node, "restore_unfinished"), "the restore is reported")
 
 
+def test_replace_deletes_nothing_if_the_user_may_not_finish(make_cluster, tmp_path):
+    node = (cluster := make_cluster(SINGLE, sections()))["node1"]
+    node.command("FUNCTION", "LOAD", LIBRARY)
+    node.command("SET", "live", 1)
+    path = backup(cluster, tmp_path)["path"]
+    for command in ("restore", "set", "function|flush", "function|load"):
+        node.command("ACL", "SETUSER", "default", "+@all", f"-{command}")
+
+        done = restore(cluster, path, "--replace")
+
+        assert (done.returncode, "The cluster was not changed" in said(done)) == (2, True), command
+        assert (node.command("KEYS", "*"), node.command("FCALL", "one", 0)) == ([b"live"], 1)
+
+
 def test_the_database_setup_undoes_a_flushall_of_a_hash_above_the_limit(tmp_path, hold_ports):
     def typed(*words):
         done = forking.run(*words, cwd=tmp_path)

@@ -14,7 +14,7 @@ import sys
 import tempfile
 import time
 from argparse import Namespace
-from collections.abc import AsyncIterator, Iterator, Sequence
+from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
 from importlib.util import find_spec
 from pathlib import Path
 from typing import TypeVar
@@ -33,7 +33,7 @@ from trio_dynomite.cli.migration.arguments import is_configuration, target_optio
 from trio_dynomite.cli.migration.backups import of_part
 from trio_dynomite.cli.migration.comparison import Sample
 from trio_dynomite.cli.migration.copying import Copy, in_pieces
-from trio_dynomite.cli.migration.entries import Entry, Item
+from trio_dynomite.cli.migration.entries import Entry, Item, Library
 from trio_dynomite.cli.migration.fitting import Fit
 from trio_dynomite.cli.migration.nursery import open_nursery
 from trio_dynomite.cli.migration.outcome import (
@@ -64,6 +64,13 @@ _FLUSH_S = 1.0
 """Other datacenters get a flush a moment later, and their clocks may be behind its timestamp."""
 _AGAIN = "Run the same command to begin again."
 _ANYWAY = "To restore as much as possible, run FLUSHALL, and then this command without --replace"
+_PROBES: Mapping[str, Request] = {
+    "RESTORE": ("RESTORE", RESTORING, 0, ""),
+    "SET": ("SET", RESTORING, "", "NX", "XX"),
+    "FUNCTION FLUSH": ("FUNCTION", "FLUSH", "NEVER"),
+    "FUNCTION LOAD": ("FUNCTION", "LOAD", ""),
+}
+"""Requests with a mistake, which change nothing. Their errors show whether the user may run the command."""
 _T = TypeVar("_T")
 
 
@@ -169,17 +176,15 @@ class _Restore:
     ) -> None:
         """Open all parts. Before keys are deleted, also read every key, and see whether it fits."""
         _check_readable(backup)
-        (probe,) = await cluster.execute(
-            0, [("RESTORE", RESTORING, 0, "")]
-        )  # no payload, so it changes nothing
-        if str(probe).startswith("NOPERM"):
-            raise MigrationError(f"{cluster.name} has refused RESTORE: {probe}")
+        await _check_allowed(cluster, "RESTORE", "SET", *["FUNCTION FLUSH"] * self.options.replace)
         fit = Fit([*cluster.nodes.values()], {*cluster.databases}, cluster.longest)
         for part in reversed(backup.parts):  # the first stays, so it is fetched only once
             await self._fetch(source, part, folder)
             self._doing = f"Checking the part of {part.node}"
             with of_part(folder, part.spans, backup.commit_logs, now_ms()) as items:
                 async for piece in in_pieces(items if self.options.replace else ()):
+                    if any([isinstance(one, Library) for one in piece]):
+                        await _check_allowed(cluster, "FUNCTION LOAD")
                     if why := fit.add(piece):
                         raise MigrationError(words.clean(f"The backup does not fit, for {why}. {_ANYWAY}"))
         if why := fit.why_no_room():
@@ -228,6 +233,13 @@ def _check_readable(backup: Manifest) -> None:
             f"a part needs {words.size(needed)} in {tempfile.gettempdir()}, which has {words.size(free)}."
             " TMPDIR chooses another folder"
         )
+
+
+async def _check_allowed(cluster: target.Target, *commands: str) -> None:
+    replies = await cluster.execute(0, [_PROBES[command] for command in commands])
+    for command, reply in zip(commands, replies, strict=True):
+        if str(reply).startswith("NOPERM"):
+            raise MigrationError(f"{cluster.name} has refused {command}: {reply}")
 
 
 async def _ask(cluster: target.Target, *words: bytes | str) -> bytes | None:
