@@ -232,6 +232,30 @@ def test_replace_deletes_nothing_if_the_user_may_not_finish(make_cluster, tmp_pa
         assert (node.command("KEYS", "*"), node.command("FCALL", "one", 0)) == ([b"live"], 1)
 
 
+def test_keys_restores_only_those_that_match_also_above_the_limit(make_cluster, tmp_path):
+    node = (cluster := make_cluster({"dc1": [2]}, sections(limits={"bulk": "1mb"})))["node1"]
+    elements = [Random(one).randbytes(300_000) for one in range(5)]
+    node.command("RPUSH", "heavy", *elements)
+    set_all(node, {"other": "old"})
+    node.command("FUNCTION", "LOAD", LIBRARY)
+    with client(node, db=3) as third:
+        third.set("heavy", "old")
+        path = backup(cluster, tmp_path)["path"]
+        third.set("heavy", "new")
+        set_all(node, {"heavy": "new", "other": "new"})
+        node.command("FUNCTION", "FLUSH")
+
+        for wrong in (["--keys", "none"], ["--keys", "*", "--replace"], ["--db", "3", "--replace"]):
+            assert (restore(cluster, path, *wrong).returncode, node.command("GET", "heavy")) == (2, b"new")
+        done = restore(cluster, path, "--keys", "hea*", "--keys", "none")
+
+        assert (done.returncode, node.command("LRANGE", "heavy", 0, -1) == elements) == (0, True), said(done)
+        assert (node.command("GET", "other"), third.get("heavy")) == (b"new", b"new")
+        assert (node.command("DBSIZE"), node.command("FUNCTION", "LIST")) == (2, [])
+        assert restore(cluster, path, "--keys", "*", "--db", "3").returncode == 0
+        assert (node.command("GET", "other"), third.get("heavy")) == (b"new", b"old")
+
+
 def test_the_database_setup_undoes_a_flushall_of_a_hash_above_the_limit(tmp_path, hold_ports):
     def typed(*words):
         done = forking.run(*words, cwd=tmp_path)

@@ -116,9 +116,15 @@ def _restore_parser() -> argparse.ArgumentParser:
         metavar="SOURCE",
         help="a destination, or one backup in it; default: the newest at backup.destination, or of NAME",
     )
-    parser.add_argument(
-        "--replace", action="store_true", help="with --cluster: first delete all its keys and functions"
+    how = parser.add_mutually_exclusive_group().add_argument
+    how("--replace", action="store_true", help="with --cluster: first delete all its keys and functions")
+    how(
+        "--keys",
+        metavar="PATTERN",
+        action="append",
+        help="with --cluster: replace only the keys that match, as in KEYS; can be repeated",
     )
+    parser.add_argument("--db", type=int, metavar="NUMBER", help="with --keys: their database; default: 0")
     parser.add_argument("--json", action="store_true", help="with --cluster: print JSON")
     parser.epilog = (
         f"example:\n  {PROGRAM} restore --cluster --from s3://bucket/folder\n\n"

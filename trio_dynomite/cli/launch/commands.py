@@ -27,6 +27,9 @@ _WHOLE_LOG, _PROBLEMS = "info", "warning"
 
 def run(options: argparse.Namespace) -> int:
     """Run the parsed command line, and return the exit code."""
+    if options.command == "restore" and (misuse := _misuse_of_restore(options)):
+        print(misuse, file=sys.stderr)
+        return exits.MISUSE
     if options.command == "restore" and options.cluster:
         from trio_dynomite.cli.migration import restoring
 
@@ -77,6 +80,13 @@ def check(settings: Settings) -> int:
         print("This counts only the nodes of the file. If others have joined, add them to [[nodes]].")
     sys.stdout.flush()
     return exits.CLEAN
+
+
+def _misuse_of_restore(options: argparse.Namespace) -> str:
+    """Without its partner, such an option would let everything be restored."""
+    if options.keys and not options.cluster:
+        return "--keys needs --cluster: a node is restored as a whole"
+    return "--db needs --keys, as in --keys '*'" if options.db is not None and not options.keys else ""
 
 
 def restore_one(settings: Settings, options: argparse.Namespace) -> int:

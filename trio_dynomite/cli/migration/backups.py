@@ -120,16 +120,22 @@ def merged(paths: list[Path], now_ms: int, warn: Callable[[str], object]) -> Ite
 
 @contextmanager
 def of_part(
-    folder: Path, spans: Sequence[tuple[int, int]], commit_logs: list[bytes], now_ms: int
+    folder: Path,
+    spans: Sequence[tuple[int, int]],
+    commit_logs: list[bytes],
+    now_ms: int,
+    is_chosen: Callable[[bytes], bool] = lambda name: True,
 ) -> Iterator[Iterator[Item]]:
-    """The items in a part of a cluster's backup (`backup/`), at these positions. Raises MigrationError."""
+    """The items in a part of a cluster's backup (`backup/`), at these positions. Raises MigrationError.
+
+    `is_chosen` is asked about the names of keys."""
     with ExitStack() as stack:
         backup = _opened(folder / SNAPSHOT if (folder / SNAPSHOT).exists() else folder, stack)
         hashing, firsts = partitioner.make(*backup.fingerprint.split("/", 1)), [first for first, _ in spans]
 
         def is_wanted(name: bytes) -> bool:
             at = bisect_right(firsts, position := hashing.position(name))
-            return at > 0 and position <= spans[at - 1][1]
+            return at > 0 and position <= spans[at - 1][1] and is_chosen(name)
 
         slot_of = hashing.slot_of_position
         slots = sorted({slot for first, last in spans for slot in range(slot_of(first), slot_of(last) + 1)})

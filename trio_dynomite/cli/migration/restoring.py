@@ -1,7 +1,8 @@
 """Run `trio-dynomite restore --cluster`: check a backup, and import its parts one after the other.
 
 Until the end, a key in the cluster names the backup. So a repetition may find the keys of the first attempt,
-and takes the same backup. That key also keeps the cluster from making backups.
+and takes the same backup. That key also keeps the cluster from making backups. `--keys` needs no such key,
+since the cluster stays whole.
 """
 
 from __future__ import annotations
@@ -14,13 +15,16 @@ import sys
 import tempfile
 import time
 from argparse import Namespace
+from collections import Counter
 from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from importlib.util import find_spec
 from pathlib import Path
 from typing import TypeVar
 
 import trio
 from attrs import asdict, define
+from msgspec.structs import replace
 
 from trio_dynomite.admin import words
 from trio_dynomite.backup import catalog
@@ -51,8 +55,10 @@ from trio_dynomite.cli.migration.outcome import (
 from trio_dynomite.cli.migration.server import now_ms
 from trio_dynomite.client.errors import ClientError
 from trio_dynomite.commands.dump.export import Request
+from trio_dynomite.commands.patterns import compile_glob
 from trio_dynomite.config import load
 from trio_dynomite.config.checks import install_command
+from trio_dynomite.data import databases
 from trio_dynomite.data.databases import RESTORING
 from trio_dynomite.errors import BackupError, ConfigError, MigrationError
 from trio_dynomite.storage.backup_names import time_in
@@ -81,7 +87,7 @@ def run(options: Namespace) -> int:
         outcome = trio.run(work.run)
     except (BackupError, MigrationError, ConfigError, OSError) as error:
         why = f"{error}; TMPDIR chooses the folder for a part" if isinstance(error, OSError) else str(error)
-        _say(f"{why.rstrip('.')}.\n{_AGAIN if work.has_begun else 'The cluster was not changed.'}")
+        _say(f"{why.rstrip('. ')}.\n{_AGAIN if work.has_begun else 'The cluster was not changed.'}")
         return UNUSABLE
     if outcome is None:
         _say(f"Interrupted. {_AGAIN}")
@@ -142,13 +148,16 @@ class _Restore:
     async def _restore(self, copy: Copy, source: Destination, name: str, folder: Path) -> Outcome:
         cluster, found = copy.target, await in_thread(catalog.catalog, source)
         await cluster.inspect()
-        begun = (await _ask(cluster, "GET", RESTORING) or b"").decode(errors="replace")
+        marked = None if self.options.keys else await _ask(cluster, "GET", RESTORING)
+        begun = (marked or b"").decode(errors="replace")
         own = await _restored(cluster)
         backup = catalog.chosen(found, name or (begun if begun in found else ""), str(source), own)
         self.path, copy.expected = f"{source}/{backup.name}", backup.keys
         _say(words.clean(f"Restoring {self.path}: about {counted(backup.keys, 'key')} of {backup.cluster}"))
         if backup.cluster == own.name and backup.cluster_id not in own.ids:
             _say(words.clean(f"Another cluster with the same name has made it (id {backup.cluster_id})."))
+        if self.options.keys:
+            return await self._restore_keys(copy, source, backup, folder)
         may_have_keys = self.options.replace or begun == backup.name
         await self._refuse_keys(cluster, may_have_keys=may_have_keys)
         await self._check(cluster, source, backup, folder)
@@ -165,6 +174,33 @@ class _Restore:
         await _ask(cluster, "DEL", RESTORING)
         return await copy.compare(None, None)
 
+    async def _restore_keys(self, copy: Copy, source: Destination, backup: Manifest, folder: Path) -> Outcome:
+        """Replace the keys that match. All others stay, and so do the functions."""
+        counts = await self._check(copy.target, source, backup, folder)
+        if not (parts := [part for part in backup.parts if counts[part.node]]):
+            patterns = " or ".join(map(repr, self.options.keys))
+            raise MigrationError(
+                f"no key of database {self.options.db or 0} in the backup matches {patterns}"
+            )
+        self.has_begun, copy.expected, copy.began_s = True, counts.total(), time.monotonic()
+        await copy.run(self._pieces(source, replace(backup, parts=parts), folder))
+        return await copy.compare(None, None)
+
+    @contextmanager
+    def _items(self, backup: Manifest, part: Part, folder: Path) -> Iterator[Iterator[Item]]:
+        """What is restored of the part in `folder`."""
+        patterns = [compile_glob(os.fsencode(one)) for one in self.options.keys or ()]
+
+        def is_chosen(name: bytes) -> bool:
+            if not patterns:
+                return True
+            database, key = databases.split(name)
+            return database == (self.options.db or 0) and any([matches(key) for matches in patterns])
+
+        has_functions = part is backup.parts[0] and not patterns  # each part has all of them
+        with of_part(folder, part.spans, backup.commit_logs, now_ms(), is_chosen) as items:
+            yield (one for one in items if has_functions or isinstance(one, Entry))
+
     async def _refuse_keys(self, cluster: target.Target, *, may_have_keys: bool) -> None:
         if not may_have_keys and await cluster.used_databases():
             raise MigrationError(
@@ -173,24 +209,30 @@ class _Restore:
 
     async def _check(
         self, cluster: target.Target, source: Destination, backup: Manifest, folder: Path
-    ) -> None:
-        """Open all parts. Before keys are deleted, also read every key, and see whether it fits."""
+    ) -> Counter[str]:
+        """Open all parts. Before keys are deleted or replaced, also read them, and see whether they fit.
+
+        Returns the number of items that were read of each node."""
         _check_readable(backup)
-        await _check_allowed(cluster, "RESTORE", "SET", *["FUNCTION FLUSH"] * self.options.replace)
+        some, whole, counts = bool(self.options.keys), self.options.replace, Counter[str]()
+        await _check_allowed(cluster, *["RESTORE", "SET"] * (not some), *["FUNCTION FLUSH"] * whole)
+        anyway = "" if some else _ANYWAY
         fit = Fit([*cluster.nodes.values()], {*cluster.databases}, cluster.longest)
         for part in reversed(backup.parts):  # the first stays, so it is fetched only once
             await self._fetch(source, part, folder)
             self._doing = f"Checking the part of {part.node}"
-            with of_part(folder, part.spans, backup.commit_logs, now_ms()) as items:
-                async for piece in in_pieces(items if self.options.replace else ()):
+            with self._items(backup, part, folder) as items:
+                async for piece in in_pieces(items if some or whole else ()):
+                    counts[part.node] += len(piece)
                     if any([isinstance(one, Library) for one in piece]):
                         await _check_allowed(cluster, "FUNCTION LOAD")
                     if why := fit.add(piece):
-                        raise MigrationError(words.clean(f"The backup does not fit, for {why}. {_ANYWAY}"))
+                        raise MigrationError(words.clean(f"The backup does not fit, for {why}. {anyway}"))
         if why := fit.why_no_room():
-            raise MigrationError(f"The backup does not fit, since {why}. {_ANYWAY}")
+            raise MigrationError(f"The backup does not fit, since {why}. {anyway}")
         if len(backup.parts) > 1 and backup.name not in await in_thread(catalog.listed, source):
             raise BackupError(f"{self.path} was deleted meanwhile, perhaps by a newer backup")
+        return counts
 
     async def _fetch(self, source: Destination, part: Part, folder: Path) -> None:
         if self._fetched is not part:
@@ -207,9 +249,8 @@ class _Restore:
     ) -> AsyncIterator[Sequence[Item]]:
         for part in backup.parts:
             await self._fetch(source, part, folder)
-            is_first = part is backup.parts[0]  # each part has all functions
-            with of_part(folder, part.spans, backup.commit_logs, now_ms()) as items:
-                async for piece in in_pieces(one for one in items if is_first or isinstance(one, Entry)):
+            with self._items(backup, part, folder) as items:
+                async for piece in in_pieces(items):
                     yield piece
 
 
