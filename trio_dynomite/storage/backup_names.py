@@ -10,6 +10,7 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 from trio_dynomite.storage.files import write_whole
+from trio_dynomite.wording import counted
 
 _KEYS, _IDS, _ID = "keys", "ids", b"%016x"
 _FORMAT = "%Y%m%dT%H%M%S.%fZ"
@@ -78,12 +79,15 @@ def series_in(folder: Path) -> list[Path]:
 
 
 def why_no_newest(folder: Path) -> str | None:
-    """Why the newest backup may not be the wanted one; None if it continues all others, and is not empty."""
+    """Why the newest backup may not be the wanted one; None if it continues all others, with most keys."""
     series = series_in(folder)
     if others := [path for path in backups_in(folder) if path not in series]:
         return f"{series[-1]} does not continue {others[-1]}: the node has started with other or no data"
     if (filled := [path for path in series if keys_in(path)]) and filled[-1] != series[-1]:
         return f"{series[-1]} has no keys, but {filled[-1]} has"
+    keys = {path.name: keys_in(path) for path in series}
+    if series and (larger := before_loss(keys, newest := keys[series[-1].name])):
+        return f"{series[-1]} has {counted(newest, 'key')}, but {folder / larger} has {keys[larger]:,}"
     return None
 
 

@@ -12,7 +12,7 @@ import trio
 from rocksdict import Checkpoint
 
 from trio_dynomite.errors import UnreadableError
-from trio_dynomite.storage.backup_names import backups_in, keys_in, why_no_newest
+from trio_dynomite.storage.backup_names import backups_in, keys_in, why_no_newest, write_keys
 from trio_dynomite.storage.rocksdb.backups import Backups
 from trio_dynomite.storage.rocksdb.store import open_store
 
@@ -113,6 +113,17 @@ async def test_empty_backups_replace_none_with_keys_and_are_not_taken_silently(
 
     assert [*map(keys_in, backups_in(folder))] == [9, 8, 0, 0]
     assert f"has no keys, but {backups_in(folder)[1]} has" in str(why_no_newest(folder))
+
+
+@pytest.mark.parametrize(("newest", "is_doubtful"), [(1, True), (999, True), (1000, False)])
+def test_a_backup_from_after_a_loss_is_not_taken_silently(
+    tmp_path: Path, newest: int, is_doubtful: bool
+) -> None:
+    for name, keys in (("20270101T000000.000Z", 2000), ("20270102T000000.000Z", newest)):
+        (tmp_path / name).mkdir()
+        write_keys(tmp_path / name, keys)
+
+    assert ("20270101T000000.000Z has 2,000" in str(why_no_newest(tmp_path))) is is_doubtful
 
 
 @pytest.mark.parametrize(("ids", "stays"), [({1}, True), ({1, 0}, False)], ids=["wiped", "upgraded"])
