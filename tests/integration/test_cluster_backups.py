@@ -129,6 +129,7 @@ def test_a_harmed_part_is_refused_by_name_and_sent_again(make_cluster, tmp_path,
 
     assert (verified.returncode, restored.returncode, node.command("DBSIZE")) == (1, 2, 300)
     assert all([f"{part} {words}" in said(done) for done in (verified, restored)])
+    assert "Delete each damaged part" in verified.stderr
     newer = backup(cluster, tmp_path)["path"]
     assert run(cluster, "backup", "--verify", "--from", newer).returncode == 0
 

@@ -114,6 +114,8 @@ def show(options: Namespace) -> int:
         _options.write(_lines(options, rows))
     else:
         _options.write_table(LISTED, rows)
+    if any([row["failure"] and row["keys"] is not None for row in rows]):
+        sys.stderr.write("Delete each damaged part, or later backups may reuse it. Then make a backup.\n")
     return FAILED if any([row["failure"] for row in rows]) else DONE
 
 
