@@ -257,6 +257,14 @@ def test_keys_restores_only_those_that_match_also_above_the_limit(make_cluster, 
         assert (node.command("GET", "other"), third.get("heavy")) == (b"new", b"old")
 
 
+def test_export_warns_of_an_unfinished_restore(make_cluster, tmp_path):
+    node = (cluster := make_cluster(SINGLE, sections()))["node1"]
+    for key, warns in (("other", False), (RESTORING, True)):
+        node.command("SET", key, "a backup")
+        done = run(cluster, "export", tmp_path / "dump.rdb")
+        assert (done.returncode, "has not finished" in done.stderr) == (0, warns)
+
+
 def test_the_database_setup_undoes_a_flushall_of_a_hash_above_the_limit(tmp_path, hold_ports):
     def typed(*words):
         done = forking.run(*words, cwd=tmp_path)

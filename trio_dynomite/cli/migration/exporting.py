@@ -49,6 +49,11 @@ def run(options: Namespace, out: TextIO, errors: TextIO) -> int:
         out.write(json.dumps(facts | {"hashes_with_lasting_fields": export.lasting_fields}, indent=1) + "\n")
     else:
         out.write(f"{many(export.keys, 'key')} written to {path} in {span(seconds)} ({size(export.size)})\n")
+    if export.is_restoring:
+        errors.write(
+            "Warning: a restore of this cluster has not finished, so the file may lack keys. Finish the"
+            " restore, and export again.\n"
+        )
     if export.lasting_fields:
         errors.write(
             f"Fields of {counted(export.lasting_fields, 'hash', 'hashes')} expire. In this format, only"

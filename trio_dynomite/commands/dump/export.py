@@ -20,6 +20,7 @@ from trio_dynomite.commands.dump.rdb import Code, length_bytes, string_bytes
 from trio_dynomite.commands.dump.values import Timed
 from trio_dynomite.commands.refusals import NO_DATABASE
 from trio_dynomite.commands.streams.ids import id_argument, spelled
+from trio_dynomite.data.databases import RESTORING
 from trio_dynomite.data.stream import StreamBody
 from trio_dynomite.data.stream_groups import Group
 from trio_dynomite.errors import MigrationError
@@ -92,6 +93,8 @@ class Export:
     size: int = 0
     lasting_fields: int = 0
     """The number of hashes whose fields will not expire in a server that loads the file."""
+    is_restoring: bool = False
+    """Whether the cluster has the key of an unfinished restore."""
     _database: int = 0
     _count: int = field(default=_PAGE, init=False)
     """The number of elements in a page of the present collection."""
@@ -189,6 +192,7 @@ class Export:
     def _head(self, key: bytes, value: _Value, expires_ms: int) -> bytes:
         """What precedes a value."""
         self.keys += 1
+        self.is_restoring |= key == RESTORING and not self._database
         pieces = []
         if value.field_expiry:
             self.lasting_fields += 1
