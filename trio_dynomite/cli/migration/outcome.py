@@ -16,6 +16,8 @@ from trio_dynomite.wording import counted
 COMPLETE, DIFFERENT, UNUSABLE, INTERRUPTED = 0, 1, 2, 130
 LOG_EVERY_S = 10.0
 IN_STEP = "in step with the source"
+EVICTIONS = "(evictions)"
+"""Stands for evicted keys among the refused ones, as scripts expect it in the JSON."""
 _EVERY_S = 0.25
 _AWAITED_S = 1.0
 _CLEAR = "\r\x1b[K"
@@ -112,7 +114,8 @@ class FollowStatus:
             state = f"the changes of {', '.join(self.silent)} do not arrive"
         if self.is_changing:
             state = "the source still changes, and the cluster lacks these changes"
-        refused = f"; {self.refused:,} refused" if self.refused else ""
+        count = self.refused - len(_apart(self.refusals)[1])
+        refused = f"; {count:,} refused" if count else ""
         lost = f"; {counted(self.overwritten, 'key')} lost writes of the cluster" if self.overwritten else ""
         lack = counted(len(self.conflicts), "key lacks", "keys lack")
         kept = f"; {lack} changes of the source" if self.conflicts else ""
@@ -121,9 +124,10 @@ class FollowStatus:
 
 def described(outcome: Outcome | FollowStatus) -> str:
     """The result as text."""
+    refusals, evictions = _apart(outcome.refusals)
     if isinstance(outcome, FollowStatus):
-        keys = [*named(outcome.refusals), *named(outcome.overwrites), *named(outcome.conflicts)]
-        return "\n".join([outcome.line(), *keys])
+        keys = [*named(refusals), *named(outcome.overwrites), *named(outcome.conflicts)]
+        return "\n".join([outcome.line(), *keys, *evictions])
     rate = outcome.keys / max(outcome.seconds, 0.001)
     lines = [f"{counted(outcome.keys, 'key')} copied in {span(outcome.seconds)} ({rate:,.0f} a second)"]
     if outcome.libraries:
@@ -137,15 +141,22 @@ def described(outcome: Outcome | FollowStatus) -> str:
         missing = f": at least {counted(each.missing, 'is', 'are')} missing" if each.missing else ""
         here = "an unknown number" if each.target is None else f"{each.target:,}"
         lines.append(f"database {each.number}: {source}{here} in the cluster{missing}")
-    if outcome.refused:
-        lines.append(f"{counted(outcome.refused, 'key was', 'keys were')} refused:")
-        lines += named(outcome.refusals)
+    lines += evictions
+    if refused := outcome.refused - len(evictions):
+        lines.append(f"{counted(refused, 'key was', 'keys were')} refused:")
+        lines += named(refusals)
     same = outcome.compared - len(outcome.different)
     lines.append(f"{counted(outcome.compared, 'key')} compared: {counted(same, 'is', 'are')} equal")
     if outcome.different:
         lines.append(f"{counted(len(outcome.different), 'differs, or is', 'differ, or are')} missing:")
         lines += named(outcome.different)
     return "\n".join(lines)
+
+
+def _apart(refusals: list[ReportedKey]) -> tuple[list[ReportedKey], list[str]]:
+    """The keys that were refused, and the line about evictions, if there were any."""
+    evictions = [one for one in refusals if (one.database, one.key) == (0, EVICTIONS)]
+    return [one for one in refusals if one not in evictions], [one.reason for one in evictions]
 
 
 def named(keys: list[ReportedKey]) -> list[str]:

@@ -18,6 +18,7 @@ from trio_dynomite.cli.migration.entries import NEWEST, Entry, Library
 from trio_dynomite.cli.migration.evictions import Evictions
 from trio_dynomite.cli.migration.large import REPEATED, Steps, TooLongError, steps_of
 from trio_dynomite.cli.migration.nursery import open_nursery
+from trio_dynomite.cli.migration.outcome import EVICTIONS
 from trio_dynomite.cli.migration.server import (
     CONNECT_S,
     LEVEL,
@@ -150,7 +151,7 @@ class Target:
         """Record it if the cluster has evicted keys since `inspect`."""
         if count := await self._evictions.count():
             why = f"the cluster has evicted {counted(count, 'key')} during the copy: give it more memory"
-            self.refuse(0, b"(evictions)", why)
+            self.refuse(0, EVICTIONS.encode(), why)
 
     async def losses(self) -> set[str]:
         """An id for each time that the cluster may have lost acknowledged writes, as far as nodes show it."""
