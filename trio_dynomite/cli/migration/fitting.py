@@ -109,15 +109,19 @@ class Fit:
         return ""
 
     def why_no_room(self) -> str:
-        """Return why no rack has room for the keys when it is empty; "" if one may have."""
+        """Return why a rack has no room for the keys when it is empty; "" if all may have.
+
+        Each rack holds all keys, and a primary that is full refuses or evicts for all replicas."""
         rooms = {one.get("node", ""): self._room(one) for one in self.nodes}
-        racks = [[rooms[name] for name in rack] for rack in _racks(self.nodes) if rack <= rooms.keys()]
-        if not racks or any([sum([share for share, _ in rack]) >= 1 for rack in racks]):
-            return ""
-        best = max(racks, key=lambda rack: sum([share for share, _ in rack]))
-        need, what, remedy, _ = best[0][1]
-        has = size(sum([room for _, (*_, room) in best]))
-        return f"its keys need at least {size(need)} of {what}, but a rack has {has}: {remedy}, or add nodes"
+        for rack in [sorted(rack) for rack in _racks(self.nodes) if rack <= rooms.keys()]:
+            shares, lacks = zip(*[rooms[name] for name in rack], strict=True)
+            if sum(shares) < 1:
+                (need, what, remedy, _), has = lacks[0], size(sum([room for *_, room in lacks]))
+                return (
+                    f"its keys need at least {size(need)} of {what}, but the rack of {rack[0]} has {has}:"
+                    f" {remedy}, or add nodes"
+                )
+        return ""
 
     def _room(self, node: Facts) -> tuple[float, tuple[int, str, str, int]]:
         """The share of the keys that a node can hold, and to describe a lack: need, of what, remedy, room."""

@@ -38,14 +38,15 @@ def node(name: str, **more: object) -> dict[str, str]:
         ([node("a1", rocksdb_room_bytes=60_000)], NOISE, "of disk"),
         ([node("a1", rocksdb_room_bytes=60_000)], ZEROS, ""),
         ([node("a1", rocksdb_room_bytes=60_000, rocksdb_tables_bytes=60_000)], NOISE, ""),
-        ([node("a1", maxmemory=80_000)], NOISE, "a rack has 78"),
+        ([node("a1", maxmemory=80_000)], NOISE, "a1 has 78"),
         ([node("a1", maxmemory=80_000, maxmemory_policy="allkeys-lru")], NOISE, ""),
-        ([node("a1", maxmemory=60_000, maxmemory_policy="allkeys-lru")], NOISE, "a rack has 59"),
+        ([node("a1", maxmemory=60_000, maxmemory_policy="allkeys-lru")], NOISE, "a1 has 59"),
         ([node("a1", maxmemory=60_000, trio_dynomite_core="Python: not compiled")], NOISE, "of memory"),
+        ([node("a1", maxmemory=0), node("b1", maxmemory=60_000)], NOISE, "the rack of b1"),
     ],
-    ids=range(13),
+    ids=range(14),
 )
-def test_keys_must_have_room_in_a_rack(nodes: list[dict[str, str]], value: bytes, why: str) -> None:
+def test_keys_must_have_room_in_each_rack(nodes: list[dict[str, str]], value: bytes, why: str) -> None:
     fit = Fit(nodes, [0], 1 << 20)
 
     assert fit.add([made([["SET", "k", value[at : at + PIECE]]]) for at in range(0, len(value), PIECE)]) == ""
