@@ -13,17 +13,20 @@ from typing import NamedTuple
 import pytest
 
 PATH = Path(__file__).parents[1] / "build" / "journal.jsonl"
-PASSED, FAILED, LEFT_OUT, GONE = "passed", "failed", "left out", "gone"
+BEGUN, PASSED, FAILED, SKIPPED = "begun", "passed", "failed", "skipped"
+LEFT_OUT, INSTALLED = "left out", "installed"
 _TICKS_A_SECOND = os.sysconf("SC_CLK_TCK")
 
 
 class Entry(NamedTuple):
-    """A test, the import of a file of tests, or another check. Its last entry counts."""
+    """A test, the import of a file of tests, a whole part under its own name, or an installation."""
 
     part: str
     test: str
     outcome: str
     cpu_s: float = 0.0
+    reason: str = ""
+    """Why it was skipped."""
 
 
 def write(*entries: Entry) -> None:
@@ -60,26 +63,29 @@ class Recorder:
 
     def __init__(self, part: str) -> None:
         self._part, self._noted_s = part, cpu_s()
-        self._has_failed = False
+        self._reports = list[pytest.TestReport]()
 
-    def _note(self, test: str, has_failed: bool) -> None:
+    def _note(self, test: str, reports: Sequence[pytest.TestReport | pytest.CollectReport]) -> None:
         used_s = max(cpu_s() - self._noted_s, 0)
         self._noted_s += used_s
-        write(Entry(self._part, test, FAILED if has_failed else PASSED, round(used_s, 3)))
+        skips = [one.longrepr for one in reports if one.skipped and not hasattr(one, "wasxfail")]
+        outcome = FAILED if any([one.failed for one in reports]) else SKIPPED if skips else PASSED
+        reason = skips[0][2].removeprefix("Skipped: ") if skips and isinstance(skips[0], tuple) else ""
+        write(Entry(self._part, test, outcome, round(used_s, 3), reason))
 
     def pytest_collectreport(self, report: pytest.CollectReport) -> None:
-        if report.nodeid.endswith(".py"):
-            self._note(report.nodeid, report.failed)
+        if report.nodeid.endswith(".py") or (report.nodeid and report.failed):
+            self._note(report.nodeid, [report])
 
     def pytest_runtest_logstart(self, nodeid: str) -> None:
         """A test that ends its process, by a hang or a sanitizer, gets no later entry."""
-        write(Entry(self._part, nodeid, FAILED))
+        write(Entry(self._part, nodeid, BEGUN))
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
-        self._has_failed |= report.failed
+        self._reports.append(report)
         if report.when == "teardown":
-            self._note(report.nodeid, self._has_failed)
-            self._has_failed = False
+            self._note(report.nodeid, self._reports)
+            self._reports.clear()
 
     def pytest_deselected(self, items: Sequence[pytest.Item]) -> None:
         write(*[Entry(self._part, item.nodeid, LEFT_OUT) for item in items])
@@ -90,5 +96,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    if hasattr(config, "workerinput") or not config.getoption("numprocesses"):  # else its workers write
+    if config.getoption("collectonly"):
+        return
+    if hasattr(config, "workerinput") or not config.getoption("numprocesses", 0):  # else its workers write
         config.pluginmanager.register(Recorder(config.getoption("part")))

@@ -6,6 +6,7 @@ A test calls `need("memcached")`, or has the mark `needs("memcached")`.
 import fcntl
 import os
 import subprocess
+import sys
 from functools import cache
 from pathlib import Path
 from shutil import which
@@ -13,7 +14,7 @@ from typing import NoReturn
 
 import pytest
 
-from tests import time_limit
+from tests import journal, time_limit
 
 _ROOT = Path(__file__).parents[1]
 _ENVIRONMENT = {**os.environ}
@@ -82,6 +83,10 @@ def missing(reason: str) -> NoReturn:
 def _found(name: str) -> str | None:
     if _ENVIRONMENT.get(INSTALL) in (EVERYTHING, SMALL_ONLY) and not _install(name):
         return None
+    return _path(name)
+
+
+def _path(name: str) -> str | None:
     place = _NEEDS[name][0]
     if "/" in place:
         return str(_ROOT / place) if (_ROOT / place).exists() else None
@@ -91,6 +96,11 @@ def _found(name: str) -> str | None:
 def _install(name: str) -> bool:
     with open(__file__, "rb") as lock, time_limit.lifted():
         fcntl.flock(lock, fcntl.LOCK_EX)  # workers may need the same, and apt runs only once at a time
-        command = _NEEDS[name][1]
-        done = subprocess.run(command, shell=True, cwd=_ROOT, env=_ENVIRONMENT, stdin=subprocess.DEVNULL)
+        command, was_there = _NEEDS[name][1], _path(name)
+        pipes = {"stdin": subprocess.DEVNULL, "stderr": subprocess.PIPE}
+        done = subprocess.run(command, shell=True, cwd=_ROOT, env=_ENVIRONMENT, **pipes)
+        sys.stderr.write(done.stderr.decode(errors="replace"))
+        # pytest captures what the command says, so the last lines of the run tell it.
+        if done.returncode == 0 and (not was_there or b"Installing" in done.stderr):
+            journal.write(journal.Entry("", f"{name}: {command}", journal.INSTALLED))
         return done.returncode == 0

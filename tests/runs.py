@@ -1,4 +1,8 @@
-"""The runs of `./test`: their parts, the order of these, and the summary."""
+"""The runs of `./test`: their parts, the order of these, and the summary.
+
+Nothing that has failed is forgotten until a run that covers it has passed. What cannot be found again by its id is
+covered by its file, and what has no file by its whole part. Chosen tests have no such part, and are reported as gone.
+"""
 
 import os
 import shutil
@@ -14,10 +18,11 @@ from pathlib import Path
 from tempfile import TemporaryFile
 from typing import IO
 
+import pytest
 from attrs import evolve, field, frozen
 
 from tests import journal, needs
-from tests.journal import FAILED, GONE, LEFT_OUT, PASSED, Entry
+from tests.journal import BEGUN, FAILED, INSTALLED, LEFT_OUT, PASSED, SKIPPED, Entry
 
 SHORTER = {
     "TIMES_EXAMPLES": "0.1",
@@ -136,29 +141,31 @@ def shortened(part: Part) -> Part:
 _BY_NAME = {part.name: part for part in (*PARTS, *map(shortened, PARTS))}
 
 
-def still_failed(entries: Iterable[Entry]) -> list[Entry]:
-    """The entries of the tests that failed when they last ran, in any part with the same core."""
-    last = {(one.test, _BY_NAME[one.part].program): one for one in entries if one.outcome != LEFT_OUT}
-    return [one for one in last.values() if one.outcome == FAILED]
+def covers(part: Part, other: Part) -> bool:
+    """Whether `part` runs a test with the core of `other`, and with searches that are no shorter."""
+    is_as_long = part.sizes.items() <= other.sizes.items() or other.name == shortened(part).name
+    return part.program == other.program and is_as_long
 
 
-def exists(entry: Entry) -> bool:
-    """Whether a test still has its name. Otherwise, pytest would run none of the others either."""
-    file, *names = entry.test.partition("[")[0].split("::")
-    if not _BY_NAME[entry.part].is_pytest:
-        return True
-    return Path(file).exists() and (not names or f"def {names[-1]}(" in Path(file).read_text("utf-8"))
-
-
-def failed_parts(entries: Iterable[Entry]) -> list[Part]:
-    """The parts with just the tests that have `still_failed`."""
-    parts, failed = _BY_NAME, dict[str, list[str]]()
-    for entry in still_failed(entries):
-        failed.setdefault(entry.part, []).append(entry.test)
-    return [
-        evolve(parts[name], tests=tests, workers=min(parts[name].workers, 1))
-        for name, tests in failed.items()
-    ]
+def still_failed(entries: Sequence[Entry]) -> list[Entry]:
+    """The failures that no pass has covered since. What has begun and never ended has failed."""
+    failed = dict[str, dict[str, Entry]]()
+    unended = dict[tuple[str, str], int]()
+    cut_short = set[int]()
+    for at, entry in enumerate(entries):
+        if entry.outcome == BEGUN:
+            unended[entry.part, entry.test] = at
+            cut_short.add(at)
+        elif entry.outcome != LEFT_OUT:
+            cut_short.discard(unended.pop((entry.part, entry.test), -1))
+    for at, entry in enumerate(entries):
+        of_parts = failed.setdefault(entry.test, {})
+        if entry.outcome == FAILED or at in cut_short:
+            of_parts[entry.part] = entry._replace(outcome=FAILED)
+        elif entry.outcome == PASSED:
+            for name in [name for name in of_parts if covers(_BY_NAME[entry.part], _BY_NAME[name])]:
+                del of_parts[name]
+    return [entry for of_parts in failed.values() for entry in of_parts.values()]
 
 
 @frozen
@@ -166,7 +173,7 @@ class Result:
     """How a part has ended."""
 
     part: Part
-    has_passed: bool
+    exit_code: int
     wall_s: float
     cpu_s: float
 
@@ -179,37 +186,89 @@ def run(part: Part, output: IO[str] = sys.stdout) -> Result:
     with subprocess.Popen(command, env=variables, stdout=output, stderr=subprocess.STDOUT) as process:
         _, status, usage = os.wait4(process.pid, 0)
         process.returncode = os.waitstatus_to_exitcode(status)
-    if not part.is_pytest:
-        journal.write(Entry(part.name, part.name, FAILED if status else PASSED))
-    return Result(part, not status, time.monotonic() - began_s, usage.ru_utime + usage.ru_stime)
+    return Result(part, process.returncode, time.monotonic() - began_s, usage.ru_utime + usage.ru_stime)
 
 
-def gone_cases(part: Part) -> list[str]:
-    """Those of a part's tests whose parameters no longer have that id."""
-    cases = [test for test in part.tests if "[" in test]
-    if not cases:
-        return []
-    functions = sorted({case.partition("[")[0] for case in cases})
-    command = evolve(part, tests=["--collect-only", "-q", *functions], workers=0).command()
+def run_part(part: Part, output: IO[str] = sys.stdout) -> Result:
+    """Run all of a part. It has failed as a whole, unless it passes or its failed tests explain the end."""
+    journal.write(Entry(part.name, part.name, FAILED))  # an interrupt leaves no time for it
+    before = len(journal.read())
+    result = run(part, output)
+    has_failed_tests = still_failed([one for one in journal.read()[before:] if one.part == part.name])
+    if not result.exit_code or (result.exit_code == pytest.ExitCode.TESTS_FAILED and has_failed_tests):
+        journal.write(*[Entry(part.name, one.name, PASSED) for one in (part, shortened(part))])
+    return result
+
+
+def cover(part: Part, failed: Sequence[str]) -> dict[str, str | None]:
+    """What to run for each failure: itself, else its file, else (None) the whole part."""
+    paths = {test: test.partition("::")[0] for test in failed}
+    there = sorted({path for path in paths.values() if path != part.name and Path(path).exists()})
+    if not there:
+        return dict.fromkeys(failed)
+    command = evolve(part, tests=["--collect-only", "-q", *there], workers=0).command()
     listed = subprocess.run(command, env={**part.sizes, **os.environ}, capture_output=True, text=True)
     known = set(listed.stdout.splitlines())
-    return [] if listed.returncode else [case for case in cases if case not in known]  # the run tells why
+    # After any other exit, the run tells what is wrong.
+    if listed.returncode in (pytest.ExitCode.OK, pytest.ExitCode.NO_TESTS_COLLECTED):
+        there = [path for path in there if any([test.startswith(path) for test in known])]
+    return {test: test if test in known else path if path in there else None for test, path in paths.items()}
 
 
-def run_again(part: Part, output: IO[str] = sys.stdout) -> Result:
-    """Run a part of `failed_parts`. A case may only have a new id, so all cases replace one that is gone."""
-    gone = gone_cases(part)
-    tests = dict.fromkeys([test.partition("[")[0] if test in gone else test for test in part.tests])
-    result = run(evolve(part, tests=[*tests]), output)
-    journal.write(*[Entry(part.name, case, GONE) for case in gone])
-    return result
+def run_again(part: Part, failed: Sequence[str], output: IO[str] = sys.stdout) -> list[Result]:
+    """Run what covers the failures of a part."""
+    covering, results = cover(part, failed), list[Result]()
+    for test, by in covering.items():
+        if by != test and test != part.name:
+            instead = by or ("nothing" if part is CHOSEN else f"all of the part {part.name}")
+            print(
+                f"{test} has failed, and is gone or cannot be imported: {instead} runs for it.", file=output
+            )
+
+    def settle(tests: Iterable[str]) -> None:
+        """What has no entry of its own in the last run has passed if all of that run has."""
+        if not results or not results[-1].exit_code:
+            journal.write(*[Entry(part.name, test, PASSED) for test in tests])
+
+    if homeless := [test for test, by in covering.items() if by is None]:
+        results += [] if part is CHOSEN else [run_part(part, output)]
+        settle(homeless)
+    if found := {by for by in covering.values() if by}:
+        tests = sorted(by for by in found if "::" not in by or by.partition("::")[0] not in found)
+        # A file may have thorough tests, and one that cannot be imported must not stop the others.
+        tests.append("--continue-on-collection-errors")
+        again = evolve(part, tests=tests, workers=min(part.workers, 1), installs=needs.EVERYTHING)
+        results.append(run(again, output))
+        settle([test for test, by in covering.items() if by and "::" not in by])
+    return results
+
+
+def run_failed(output: IO[str] = sys.stdout) -> list[Result]:
+    """Run again all that has `still_failed`, unless an earlier part has covered it meanwhile."""
+    results = list[Result]()
+    for part in _BY_NAME.values():
+        if failed := [one.test for one in still_failed(journal.read()) if one.part == part.name]:
+            results += run_again(part, failed, output)
+    return results
+
+
+def run_chosen(words: Sequence[str]) -> int:
+    """Run pytest on the terminal. If it does not get through its tests, the paths that it was given have failed."""
+    signal.signal(signal.SIGINT, lambda *_: None)  # it is for pytest, or its debugger
+    variables = {**os.environ, needs.INSTALL: needs.EVERYTHING}
+    code = subprocess.call(evolve(CHOSEN, tests=words).command(), env=variables)
+    if code not in (pytest.ExitCode.OK, pytest.ExitCode.TESTS_FAILED, pytest.ExitCode.NO_TESTS_COLLECTED):
+        paths = [os.path.relpath(word.partition("::")[0]) for word in words if word.partition("::")[0]]
+        paths = [path for path in paths if path.split("/")[0] == "tests" and Path(path).exists()]
+        journal.write(*[Entry(CHOSEN.name, path, FAILED) for path in paths])
+    return code
 
 
 def run_whole(is_short: bool) -> list[Result]:
     """Run all parts, in two lanes."""
 
     def lane(parts: Iterable[Part], output: IO[str] = sys.stdout) -> list[Result]:
-        return [run(shortened(part) if is_short and part.is_pytest else part, output) for part in parts]
+        return [run_part(shortened(one) if is_short and one.is_pytest else one, output) for one in parts]
 
     computing = [MYPY, *[SANITIZED] * _CAN_SANITIZE, SIMULATIONS, WITHOUT_CORE]
     with TemporaryFile("a+", encoding="utf-8", errors="replace") as output, ThreadPoolExecutor() as pool:
@@ -224,7 +283,8 @@ def summary(results: Iterable[Result], entries: Iterable[Entry], wall_s: float) 
     """The lines that say where the time went."""
     files = Counter[str]()
     for entry in entries:
-        files[entry.test.partition("::")[0]] += entry.cpu_s
+        if entry.cpu_s:
+            files[entry.test.partition("::")[0]] += entry.cpu_s
     return [
         f"--- {wall_s / 60:.1f} minutes. Each part's minutes, and those of CPU time:",
         *[f"{one.wall_s / 60:6.1f} {one.cpu_s / 60:6.1f}  {one.part.name}" for one in results],
@@ -241,39 +301,54 @@ def left_out(entries: Sequence[Entry]) -> list[str]:
     counts = [f"{count} in {folder}" for folder, count in folders.items()]
     return [
         "--- Left out, and run by ./test all:",
-        f"{len(tests)} tests with the mark thorough: {', '.join(counts)}",
+        f"{len(tests)} tests that have the mark thorough, or are further cases of a sampled test: {', '.join(counts)}",
         f"among these, all that need {', '.join(needs.LARGE)}",
         "the second run of the tests with the mark slow, which is without the native core",
         f"longer searches than {' '.join(f'{name}={size}' for name, size in SHORTER.items())}",
     ]
 
 
+def installed_and_skipped(entries: Sequence[Entry]) -> list[str]:
+    """The lines that say what tests have installed, and why some did not run."""
+    installed = dict.fromkeys([one.test for one in entries if one.outcome == INSTALLED])
+    skipped = {one.test: one.reason for one in entries if one.outcome == SKIPPED}
+    lines = ["--- Installed for tests:", *installed] if installed else []
+    if skipped:
+        lines.append(f"--- Skipped, and so not checked: {len(skipped)}")
+        lines += [f"{count:6}  {reason}" for reason, count in Counter(skipped.values()).most_common()]
+    return lines
+
+
 def main(*words: str) -> int:
     """Do what the head of `./test` says, and return the exit code."""
-    signal.signal(signal.SIGINT, signal.SIG_DFL)  # else the second lane would go on with its next part
-    began_s = time.monotonic()
-    if words == ("failed",):
-        results = [run_again(part) for part in failed_parts(filter(exists, still_failed(journal.read())))]
-        if not results:
-            print("No test failed when it last ran.")
-    elif words in ((), ("all",), ("quick",)):
-        # A shorter run may leave out what has failed in a longer one.
-        earlier = [] if words == ("all",) else still_failed(journal.read())
-        journal.PATH.unlink(missing_ok=True)
-        journal.write(*earlier)
-        results = [run(RUFF), run(QUICK)] if words == ("quick",) else run_whole(is_short=not words)
-        entries = journal.read()[len(earlier) :]
-        print(*summary(results, entries, time.monotonic() - began_s), sep="\n")
-        if not words:
-            print(*left_out(entries), sep="\n")
-    elif words[0] in ("all", "quick", "failed"):
+    if words and words[0] not in ("all", "quick", "failed"):
+        before = len(journal.read())
+        code = run_chosen(words)
+        for line in installed_and_skipped(journal.read()[before:]):
+            print(line)
+        return code
+    if words[1:]:
         sys.exit(f"./test {words[0]} takes no arguments. To give some to pytest: ./test PATH ARGUMENT...")
+    signal.signal(signal.SIGINT, signal.SIG_DFL)  # else the second lane would go on with its next part
+    began_s, earlier = time.monotonic(), still_failed(journal.read())
+    journal.PATH.unlink(missing_ok=True)
+    journal.write(*earlier)
+    if words == ("failed",):
+        results = run_failed()
     else:
-        os.environ[needs.INSTALL] = needs.EVERYTHING
-        os.execv(sys.executable, evolve(CHOSEN, tests=words).command())
-    if failed := [result.part.name for result in results if not result.has_passed]:
-        print(f"Failed: {'; '.join(failed)}. After a mend, ./test failed runs these tests again.")
-    return int(bool(failed))
+        results = [run_part(RUFF), run_part(QUICK)] if words == ("quick",) else run_whole(is_short=not words)
+    entries = journal.read()[len(earlier) :]
+    lines = [] if words == ("failed",) else summary(results, entries, time.monotonic() - began_s)
+    lines += [*([] if words else left_out(entries)), *installed_and_skipped(entries)]
+    if failed := dict.fromkeys([result.part.name for result in results if result.exit_code]):
+        lines.append(f"Failed: {'; '.join(failed)}. After a mend, ./test failed runs these tests again.")
+    unmended = [one.test for one in still_failed(journal.read())] if words == ("failed",) else []
+    if unmended:
+        lines += ["--- Not passed since they failed:", *unmended]
+    elif words == ("failed",) and not failed:
+        lines.append("No failure is left.")
+    print(*lines, sep="\n")
+    return int(bool(failed or unmended))
 
 
 if __name__ == "__main__":

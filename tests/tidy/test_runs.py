@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from tests import journal, needs, released, runs
-from tests.journal import FAILED, LEFT_OUT, PASSED, Entry
+from tests.journal import BEGUN, FAILED, LEFT_OUT, PASSED, SKIPPED, Entry
 from tests.tidy.source import ROOT
 
 TESTS = """
@@ -51,50 +51,114 @@ def test_journal_has_each_outcome_and_the_time_of_child_processes(tmp_path, monk
     entries = {entry.test.partition("::test_")[2]: entry for entry in journal.read() if "::" in entry.test}
 
     outcomes = {name: entry.outcome for name, entry in entries.items()}
-    assert outcomes == {"passes": PASSED, "fails": FAILED, "thorough": LEFT_OUT, "crashes": FAILED}
+    assert outcomes == {"passes": PASSED, "fails": FAILED, "thorough": LEFT_OUT, "crashes": BEGUN}
     assert entries["passes"].cpu_s >= 0.25
 
 
-def test_renamed_or_deleted_test_is_not_run_again(monkeypatch):
-    monkeypatch.chdir(ROOT)
-    here = "tests/tidy/test_runs.py"
-    tests = [here, f"{here}::test_every_file_of_tests_is_in_a_part[1]", f"{here}::test_gone", "tests/gone.py"]
+@pytest.mark.parametrize(
+    ("later", "is_failed"),
+    [
+        ([("others", LEFT_OUT)], True),
+        ([("others", BEGUN), ("others", SKIPPED)], True),
+        ([("others, short", PASSED)], True),
+        ([("without core", PASSED)], True),
+        ([("others", PASSED), ("others", BEGUN)], True),
+        ([("others", PASSED), ("others", BEGUN), ("others", BEGUN), ("others", SKIPPED)], True),
+        ([("others", PASSED), ("others", BEGUN), ("others", SKIPPED)], False),
+        ([("others, short", FAILED), ("chosen", BEGUN), ("chosen", PASSED)], False),
+    ],
+)
+def test_failure_stays_until_a_pass_covers_it(later, is_failed):
+    entries = [Entry(part, "a", outcome) for part, outcome in [("others", FAILED), *later]]
 
-    assert [runs.exists(Entry("others", test, FAILED)) for test in tests] == [True, True, False, False]
+    assert bool(runs.still_failed(entries)) == is_failed
+
+
+SOME, MOVED = "tests/test_some.py", "tests/test_moved.py"
+PART = runs.Part("some", ["tests"], program=(sys.executable, "-B", *runs.CHOSEN.program[1:]))
+
+
+@pytest.fixture
+def again(tmp_path, monkeypatch):
+    """In a project of its own, writes files and runs what has failed: gives what is left, and the output."""
+    (tmp_path / "tests").mkdir()
+    (tmp_path / "tests/journal.py").write_text(Path(journal.__file__).read_text())
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.delenv("PYTHONPATH", raising=False)
+    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+    monkeypatch.setattr(journal, "PATH", tmp_path / "build/journal.jsonl")
+    monkeypatch.setitem(runs._BY_NAME, PART.name, PART)
+
+    def run(files, what=runs.run_failed):
+        for path, text in files.items():
+            Path(path).write_text(text)
+        with open("output", "w") as output:
+            what(output)
+        return {entry.test for entry in runs.still_failed(journal.read())}, Path("output").read_text()
+
+    return run
 
 
 @pytest.mark.parametrize(
-    ("later", "failed"),
-    [
-        ([], {"others": ["a"], "without core": ["a"]}),
-        ([Entry("others", "a", LEFT_OUT)], {"others": ["a"], "without core": ["a"]}),
-        ([Entry("others, short", "a", FAILED)], {"others, short": ["a"], "without core": ["a"]}),
-        ([Entry("chosen", "a", PASSED)], {"without core": ["a"]}),
-        ([Entry("without core", "a", PASSED), Entry("others", "a", PASSED)], {}),
-    ],
+    ("old", "file"),
+    [("TestOld::test_a", SOME), ("test_old", SOME), ("test_a[old]", SOME), ("test_a", MOVED)],
 )
-def test_failed_test_runs_again_until_it_has_passed_with_the_same_core(later, failed):
-    entries = [Entry("others", "a", FAILED), Entry("others", "b", PASSED), Entry("without core", "a", FAILED)]
-
-    assert {part.name: part.tests for part in runs.failed_parts(entries + later)} == failed
-
-
-@pytest.mark.parametrize(("value", "failed"), [(1, []), (0, ["tests/test_some.py::test_true[0]"])])
-def test_all_cases_run_once_in_place_of_a_failed_one_that_is_gone(value, failed, tmp_path, monkeypatch):
-    (tmp_path / "tests").mkdir()
-    (tmp_path / "tests/journal.py").write_text(Path(journal.__file__).read_text())
-    (tmp_path / "tests/test_some.py").write_text(
-        f"import pytest\n@pytest.mark.parametrize('one', [{value}, 2])\ndef test_true(one): assert one"
+def test_failed_test_that_is_gone_is_covered_by_its_file_or_part(old, file, again):
+    Path("tests/test_other.py").write_text("def test_b(): pass")
+    journal.write(
+        *[Entry("some", test, FAILED) for test in (f"{SOME}::{old}", "tests/test_other.py::test_b")]
     )
-    monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(journal, "PATH", tmp_path / "build/journal.jsonl")
-    journal.write(*[Entry("chosen", f"tests/test_some.py::test_true[{case}]", FAILED) for case in ("old", 2)])
 
-    (part,) = runs.failed_parts(journal.read())
-    with open(tmp_path / "output", "w") as output:
-        assert runs.run_again(part, output).has_passed == (not failed)
+    left, said = again({file: "def test_a(): assert False"})
 
-    assert [entry.test for entry in runs.still_failed(journal.read())] == failed
+    assert left == {f"{SOME}::{old}", f"{file}::test_a"}
+    assert f"{SOME}::{old} has failed, and is gone" in said
+    assert again({file: "def test_a(): pass"})[0] == set()
+
+
+def test_chosen_test_without_a_file_is_reported_as_gone(again):
+    journal.write(Entry("chosen", f"{SOME}::test_a", FAILED))
+
+    left, said = again({})
+
+    assert not left
+    assert "is gone or cannot be imported: nothing runs for it" in said
+
+
+@pytest.mark.parametrize(
+    "fault", ["import nothing_such", "import os; os._exit(1)", "raise KeyboardInterrupt"]
+)
+def test_part_that_fails_before_any_test_runs_again_as_a_whole(fault, again):
+    files = {"tests/conftest.py": fault, SOME: "def test_a(): assert False"}
+
+    assert again(files, lambda output: runs.run_part(PART, output))[0] == {"some"}
+    assert again({"tests/conftest.py": ""})[0] == {f"{SOME}::test_a"}
+
+
+def test_skipped_test_is_told_and_mends_nothing(again):
+    journal.write(Entry("some", f"{SOME}::test_a", FAILED))
+
+    left, _ = again({SOME: "import pytest\ndef test_a(): pytest.skip('no memcached')"})
+
+    assert left == {f"{SOME}::test_a"}
+    assert runs.installed_and_skipped(journal.read())[1:] == ["     1  no memcached"]
+
+
+def test_installation_is_told_once(again, tmp_path, monkeypatch):
+    monkeypatch.setitem(needs._NEEDS, "tool", (str(tmp_path / "tool"), f"touch {tmp_path}/tool"))
+    monkeypatch.setattr(needs.fcntl, "flock", lambda *_: None)  # a real installation may hold the lock
+
+    assert needs._install("tool")
+    assert needs._install("tool")
+
+    assert len(journal.read()) == 1
+    assert runs.installed_and_skipped(journal.read())[1:] == [f"tool: touch {tmp_path}/tool"]
+
+
+def test_slowest_files_are_files():
+    entries = [Entry("ruff", "ruff", PASSED), Entry("others", f"{SOME}::test_a", PASSED, 2.0)]
+
+    assert runs.summary([], entries, 0)[2:] == [f"     2  {SOME}"]
 
 
 def test_help_is_the_head_of_the_script(tmp_path):
