@@ -40,7 +40,7 @@ LIBRARIES = {
 _PATIENT = {"down_after": "4s", "request": "30s", "connect": "4s", "script": "10s"}
 """A slow node must not count as a second fault."""
 
-pytestmark = [pytest.mark.integration, pytest.mark.ends_within(240 + JOBS // 2), pytest.mark.thorough]
+pytestmark = [pytest.mark.integration, pytest.mark.ends_within(240 + JOBS // 2)]
 
 
 @define
@@ -126,6 +126,7 @@ def strike(cluster: SixNodes, jobs: Jobs, victims: list[LocalNode], home: LocalN
     jobs.wait_done()
 
 
+@pytest.mark.sampled
 @pytest.mark.parametrize("library", LIBRARIES)
 def test_each_job_runs_once_while_other_nodes_fail(library: str, tmp_path: Path) -> None:
     """The first victim is both the transaction coordinator and the primary of the queue."""
@@ -143,6 +144,7 @@ def test_each_job_runs_once_while_other_nodes_fail(library: str, tmp_path: Path)
             jobs.assert_each_has_run_once()
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("library", ["celery", "bullmq"])
 def test_each_job_runs_once_with_workers_in_two_datacenters(library: str, tmp_path: Path) -> None:
     """The producer is in the east, and begins far from the home."""

@@ -66,7 +66,6 @@ def test_every_promise_is_kept_with_all_slots() -> None:
     assert not broken, "\n".join([f"python -m trio_dynomite.testing {FIRST} 1 storm full", *broken[:10]])
 
 
-@pytest.mark.thorough
 def test_a_seed_gives_the_same_history_twice() -> None:
     form = evolve(LONG, strike_s=(3.0,))
     first, second = Storm(7, form), Storm(7, form)
