@@ -1,7 +1,8 @@
 """The runs of `./test`: their parts, the order of these, and the summary.
 
-Nothing that has failed is forgotten until a run that covers it has passed. What cannot be found again by its id is
-covered by its file, and what has no file by its whole part. Chosen tests have no such part, and are reported as gone.
+Nothing that has failed is forgotten until a run that covers it has passed. What cannot be found again by its
+id is covered by its file, and what has no file by its whole part. Chosen tests have no such part, and are
+reported as gone.
 """
 
 import os
@@ -253,7 +254,7 @@ def run_failed(output: IO[str] = sys.stdout) -> list[Result]:
 
 
 def run_chosen(words: Sequence[str]) -> int:
-    """Run pytest on the terminal. If it does not get through its tests, the paths that it was given have failed."""
+    """Run pytest on the terminal. If it does not get through its tests, the given paths have failed."""
     signal.signal(signal.SIGINT, lambda *_: None)  # it is for pytest, or its debugger
     variables = {**os.environ, needs.INSTALL: needs.EVERYTHING}
     code = subprocess.call(evolve(CHOSEN, tests=words).command(), env=variables)
@@ -301,7 +302,7 @@ def left_out(entries: Sequence[Entry]) -> list[str]:
     counts = [f"{count} in {folder}" for folder, count in folders.items()]
     return [
         "--- Left out, and run by ./test all:",
-        f"{len(tests)} tests that have the mark thorough, or are further cases of a sampled test: {', '.join(counts)}",
+        f"{len(tests)} thorough tests, and further cases of sampled ones: {', '.join(counts)}",
         f"among these, all that need {', '.join(needs.LARGE)}",
         "the second run of the tests with the mark slow, which is without the native core",
         f"longer searches than {' '.join(f'{name}={size}' for name, size in SHORTER.items())}",
