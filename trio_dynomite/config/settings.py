@@ -155,6 +155,8 @@ class Limits:
     """Unread messages above which a client is disconnected (Redis: client-output-buffer-limit)."""
     tracked_keys: kinds.Int64 = 1_000_000
     """Keys that are tracked for clients' caches (Redis: tracking-table-max-keys); 0: no limit."""
+    acl_log_entries: kinds.Int64 = 128
+    """Denials that ACL LOG keeps (Redis: acllog-max-len)."""
     requests_in_flight: kinds.Count = 100_000
     """Requests that a node works on at once."""
     request_bytes: kinds.Bytes = 256 * 2**20

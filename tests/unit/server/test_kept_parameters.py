@@ -46,6 +46,7 @@ CHANGED = {
     "tcp-keepalive": "7",
     "timeout": "90",
     "tracking-table-max-keys": "12",
+    "acllog-max-len": "7",
     "write-consistency": "DC_SAFE_QUORUM",
 }
 """Another value than the default for each parameter with a setting."""

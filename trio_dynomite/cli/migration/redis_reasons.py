@@ -50,7 +50,6 @@ _KINDS: Mapping[str, str] = {
 _INERT = "it tunes Redis internals, and has no effect here"
 _TUNING = frozenset(
     [
-        "acllog-max-len",
         "aof-disable-auto-gc",
         "aof-load-corrupt-tail-max-size",
         "array-slice-size",

@@ -110,6 +110,7 @@ SET_AT_START: Mapping[str, Parameter] = {
         "slowlog-log-slower-than", lambda seconds: max(-1, round(seconds * 1e6)), _written_threshold
     ),
     "latency.tracking": Parameter("latency-tracking", lambda is_on: "yes" if is_on else "no", is_yes),
+    "limits.acl_log_entries": _count("acllog-max-len"),
     "limits.client_messages": Parameter("client-output-buffer-limit", _output_limits, _written_limits),
     "limits.lfu_decay_minutes": _count("lfu-decay-time"),
     "limits.lfu_log_factor": _count("lfu-log-factor"),
