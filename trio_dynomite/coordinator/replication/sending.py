@@ -28,10 +28,8 @@ if TYPE_CHECKING:
     from trio_dynomite.model import Node
     from trio_dynomite.turn import Turn
 
-HELD_FOR_ALL_S = 0.001
-"""How long a batch waits for slow replicas when a faster one is ready."""
-HELD_FOR_ANY_S = 0.25
-"""How long it waits if all are slow. The deadline of its requests begins only when it is sent."""
+HELD_S = 0.25
+"""How long a batch waits for busy replicas. The deadline of its requests begins only when it is sent."""
 HELD_MAX = 500 * FIELDS
 """A batch with more values than this is sent immediately."""
 
@@ -212,17 +210,20 @@ class Sender:
 
 
 def _holds_back(replica_set: ReplicaSet, now_s: float) -> bool:
-    """Whether to keep the batch, because replicas have not acknowledged the one before.
+    """Whether to keep the batch, because no replica has acknowledged the one before.
 
-    A frame then has the writes of a round trip, not of a turn, which costs less for each write. The batch
-    waits for all replicas for a moment, and longer for the fastest, so a slow replica delays nobody."""
-    batch = replica_set.batch
+    A frame then has the writes of a round trip, not of a turn, which costs less for each write. The fastest
+    replica sets the pace, so a slow one delays nobody."""
+    batch, is_busy = replica_set.batch, False
     if batch.is_urgent or replica_set.direct.effects or len(batch.effects) > HELD_MAX:
         return False
-    links = [peer.link for peer in replica_set.copies if peer.is_open]
-    busy = sum([link.has_unacknowledged for link in links if link is not None])
-    if not busy:
+    for peer in replica_set.copies:
+        if (link := peer.link) is not None and link.is_open:
+            if not link.has_unacknowledged:
+                return False
+            is_busy = True
+    if not is_busy:
         return False
     if batch.held_since_s is None:
         batch.held_since_s = now_s
-    return now_s - batch.held_since_s < (HELD_FOR_ANY_S if busy == len(links) else HELD_FOR_ALL_S)
+    return now_s - batch.held_since_s < HELD_S
