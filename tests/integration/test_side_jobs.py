@@ -26,7 +26,7 @@ from trio_dynomite.node.reload import Reload
 from trio_dynomite.node.services import ESSENTIAL, Services
 from trio_dynomite.protocol.calls import AskBackups
 from trio_dynomite.storage.rocksdb import backups  # noqa: F401 - `few_slots` needs all modules loaded
-from trio_dynomite.storage.rocksdb.syncing import Syncing
+from trio_dynomite.storage.rocksdb.store import RocksStore
 from trio_dynomite.storage.snapshotter import Snapshotter
 from trio_dynomite.testing.local import HOST
 
@@ -207,7 +207,7 @@ async def test_an_exception_while_syncing_ends_the_node_without_a_reply(
     async def write() -> None:
         more = f'[storage]\nengine = "rocksdb"\npath = "{tmp_path}"\n[rocksdb]\ndurability = "always"'
         async with running(cluster("a", more)) as (node,):
-            monkeypatch.setattr(Syncing, "_sync", fail)
+            monkeypatch.setattr(RocksStore, "begin_sync", fail)
             await ask(node, "SET", "key", "value")
 
     with pytest.RaisesGroup(InjectedError, flatten_subgroups=True):

@@ -26,7 +26,6 @@ from trio_dynomite.coordinator.requests.request import Request
 from trio_dynomite.data.uses import Guess, Uses
 from trio_dynomite.errors import CommandError, UnreadableError
 from trio_dynomite.storage.reads import NOT_READ
-from trio_dynomite.storage.rocksdb.progress import Progress
 from trio_dynomite.storage.rocksdb.store import RocksStore
 
 if TYPE_CHECKING:
@@ -103,9 +102,7 @@ class DiskBackend(Backend):
         assert isinstance(self.coordinator.store, RocksStore)
         self._fetcher = fetcher = self.coordinator.store.fetcher
         fetcher.draw, fetcher.is_finding = self.coordinator.keyspace.rng.randrange, self._is_finding
-        self.coordinator.roster.busy.long_work.append(
-            Progress(self.coordinator.store, self.coordinator.turn).is_made
-        )
+        self.coordinator.roster.busy.long_work.append(fetcher.makes_progress)
 
     def _is_finding(self) -> bool:
         scripts = self.coordinator.keyspace.scripts

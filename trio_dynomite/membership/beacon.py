@@ -26,10 +26,15 @@ class Beacon:
     """When the last turn with a tick began."""
     said_s: float = -inf
     """When it last spoke."""
+    patience_s: float = 0.0
+    """For how long after the last work it still speaks."""
+    _worked_s: float = -inf
 
     def speaks(self, now_s: float, used_s: float) -> bool:
         """Whether to tell the peers now. The node has used `used_s` of CPU time since the last look."""
-        if now_s - self.ticked_s > self.late_s and used_s >= WORKING_SHARE * self.look_s:
+        if used_s >= WORKING_SHARE * self.look_s:
+            self._worked_s = now_s
+        if now_s - self.ticked_s > self.late_s and now_s - self._worked_s <= self.patience_s:
             self.said_s = now_s
             return True
         return False

@@ -91,7 +91,7 @@ cdef bytes _socket_address(str host, int port):
 cdef class Speaker:
     """As `network.beacon.Speaker`. It takes the place of its beacon, too."""
 
-    cdef public double ticked_s
+    cdef public double ticked_s, patience_s
     cdef readonly double look_s, late_s, said_s
     cdef readonly int most
     cdef int fd, forms
@@ -129,12 +129,14 @@ cdef class Speaker:
 
     def run(self, int stop) -> None:
         cdef pollfd stopping = pollfd(stop, POLLIN, 0)
-        cdef double before_s, cpu_s, now_s
+        cdef double before_s, cpu_s, now_s, worked_s = -INFINITY
         with nogil:
             cpu_s = _others_cpu_s()
             while poll(&stopping, 1, <int>(self.look_s * 1000) + 1) <= 0:
                 before_s, cpu_s, now_s = cpu_s, _others_cpu_s(), _seconds(CLOCK_MONOTONIC)
-                if now_s - self.ticked_s > self.late_s and cpu_s - before_s >= self.working_s:
+                if cpu_s - before_s >= self.working_s:
+                    worked_s = now_s
+                if now_s - self.ticked_s > self.late_s and now_s - worked_s <= self.patience_s:
                     PyThread_acquire_lock(self.lock, WAIT_LOCK)
                     if self.datagrams.at < self.datagrams.end:
                         self.said_s = now_s

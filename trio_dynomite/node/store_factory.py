@@ -296,7 +296,7 @@ def make_disk_tasks(
 
     store = coordinator.store
     assert isinstance(store, RocksStore)
-    return Syncing(store, turn), Tidying(store.disk)
+    return Syncing(store, turn, coordinator.roster.busy.expect), Tidying(store.disk)
 
 
 def make_backups(settings: Settings, coordinator: Coordinator, turn: Turn) -> Series | None:

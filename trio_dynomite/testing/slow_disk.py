@@ -44,6 +44,9 @@ class Owner(Protocol):
     def run_turn(self) -> Callable[[Callable[[], None]], None]:
         """Return what runs a function in a turn, unless this run has ended."""
 
+    def keep_busy(self, seconds: float) -> None:
+        """Let events wait for so long."""
+
 
 @define(eq=False)
 class _Limited:
@@ -91,20 +94,23 @@ class SlowDisk(SimDisk):
             has_core=self.node.has_core,
         )
         store.fetcher.reader, store.name_lists = self, partial(DiskNameLists, self._path)
-        store.on_commit = store.sync = partial(self._sync, store)
+        store.sync, store.sync_now = partial(self._sync, store), partial(self._sync_in_turn, store)
         return store
 
-    def _sync(self, store: RocksStore, then: Callable[[str | None], None] | None = None) -> None:
+    def _sync_in_turn(self, store: RocksStore) -> None:
+        if (number := store.begin_sync()) is not None:
+            store.synced(number, took_s := self.rng.choice(_READS_S), None)
+            self.node.keep_busy(took_s)
+
+    def _sync(self, store: RocksStore, then: Callable[[str | None], None]) -> None:
         number, turn, took_s = store.begin_sync(), self.node.run_turn(), self.rng.choice(_READS_S)
 
         def end() -> None:
             if number is not None:
                 store.synced(number, took_s, None)
-            if then is not None:
-                then(store.disk.error)
+            then(store.disk.error)
 
-        if number is not None or then is not None:
-            self.timeline.after(took_s, lambda: turn(end))
+        self.timeline.after(took_s, lambda: turn(end))
 
     def work(self, now_s: float) -> None:
         """As in `SimDisk`. The store may have opened its database again, without the limit."""

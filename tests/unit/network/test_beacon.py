@@ -95,3 +95,13 @@ def test_a_turn_that_only_waits_is_not_announced_for_long(node: Node, look_s: fl
 
     # The first look may still count the work before it.
     assert len(heard) <= 1 + (time.process_time() - before_s) / (WORKING_SHARE * look_s)
+
+
+def test_a_wait_that_was_expected_is_announced(node: Node) -> None:
+    node.tick()
+    node.work_until_heard(MOST)
+    node.tick()
+    node.busy.beacon.patience_s = PATIENCE_S
+    node.peer.settimeout(PATIENCE_S)
+
+    assert all([node.peer.recv(1024) for _ in range(MOST)])

@@ -1,5 +1,6 @@
 """When a RocksDB is synced, what waits for it, and what becomes of a sync that fails."""
 
+import threading
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import asynccontextmanager
 from typing import Any
@@ -25,7 +26,7 @@ def path() -> Iterator[str]:
 
 
 class Slow:
-    """A database whose syncs take until they are let go, or fail."""
+    """A database whose syncs fail, or in a thread take until they are let go."""
 
     def __init__(self, database: Any) -> None:
         self._database = database
@@ -36,7 +37,7 @@ class Slow:
 
     def flush_wal(self, sync: bool) -> None:
         self.syncs += 1
-        if self.waits:
+        if self.waits and threading.current_thread() is not threading.main_thread():
             trio.from_thread.run(self.go.wait)
         if self.failure is not None:
             raise OSError(5, self.failure)
@@ -66,29 +67,36 @@ async def until(is_so: Callable[[], bool]) -> None:
             await trio.sleep(0.001)
 
 
-def write(store: RocksStore, key: bytes) -> int:
-    """A turn that writes; its number at the gate."""
-    keyspace(store).put(key, b"v")
+def write(store: RocksStore, *keys: bytes) -> None:
+    """A turn that writes."""
+    for key in keys:
+        keyspace(store).put(key, b"v")
     store.commit()
-    assert store.gate is not None
-    return store.gate.made
 
 
-async def test_with_durability_always_a_write_waits_for_a_later_sync(path: str) -> None:
+async def test_with_durability_always_the_writes_of_a_turn_share_one_sync_within_it(path: str) -> None:
     async with running(path, "always") as (store, slow):
-        assert store.gate is not None
-        slow.go.set()
-        await until(lambda: store.begin_sync() is None)
-        slow.go = trio.Event()
-        before, first = slow.syncs, write(store, b"a")
-        await until(lambda: slow.syncs == before + 1)
-        others = [write(store, b"%d" % number) for number in range(20)]
-        assert store.gate.safe < first
-        slow.go.set()
-        await until(lambda: store.gate is not None and not store.gate.is_shut)
-        assert slow.syncs == before + 2, "one for the first, one for all that came meanwhile"
-        assert store.gate.safe == others[-1]
+        write(store)
+        before = slow.syncs
+
+        write(store, *[b"%d" % number for number in range(20)])
+
+        assert slow.syncs == before + 1
         assert store.figures()["rocksdb_commits_unsynced"] == 0
+        assert store.write_counter == store.disk.sequence
+
+
+@pytest.mark.parametrize(("size", "expected_s"), [(100, []), (16 << 20, [2])])
+def test_a_large_sync_gets_the_time_of_a_slow_disk(path: str, size: int, expected_s: list[int]) -> None:
+    store, times_s = open_store(path, redis_slot, "slots", tuning=Tuning(durability="always")), list[float]()
+    Syncing(store, lambda act: act(), times_s.append)
+    keyspace(store).put(b"key", bytes(size))
+
+    store.commit()
+    write(store, b"small")
+
+    store.close()
+    assert [*map(round, times_s)] == expected_s
 
 
 async def test_a_store_that_started_without_always_can_sync_each_turn(path: str) -> None:
@@ -110,43 +118,37 @@ async def test_a_store_that_started_without_always_can_sync_each_turn(path: str)
         assert refusals, "before the replies of this turn are sent"
 
 
-async def test_with_durability_always_an_empty_commit_waits_for_no_sync(path: str) -> None:
+async def test_with_durability_always_an_empty_commit_needs_no_sync(path: str) -> None:
     async with running(path, "always") as (store, slow):
-        assert store.gate is not None
-        slow.go.set()
         write(store, b"a")
-        await until(lambda: store.gate is not None and not store.gate.is_shut)
+        before = slow.syncs
+        store.recover(1.0)
         store.commit()
-        assert not store.gate.is_shut
+        assert slow.syncs == before
 
 
 async def test_failed_fsync_is_reported_as_a_disk_failure_and_recovered_from(path: str) -> None:
     async with running(path, "always") as (store, slow):
-        assert store.gate is not None
-        slow.go.set()
-        await until(lambda: store.begin_sync() is None)
-        slow.failure = "Input/output error"
-        number = write(store, b"a")
-        await until(lambda: store.health.failure is not None)
+        write(store)
+        store.health.on_refused, slow.failure, counted = Mock(), "Input/output error", store.write_counter
+        write(store, b"a")
         assert "Input/output error" in str(store.health.failure)
         assert store.health.has_unstored
-        assert store.gate.safe < number
-        store.gate.held.append(waiting := Mock())
-        later = keyspace(store)
-        later.put(b"b", b"v")
-        store.commit()
-        assert [call[0] for call in waiting.method_calls] == ["refuse", "release"]
-        assert not store.gate.is_shut  # or the node could answer nothing
+        assert store.write_counter == counted
+        store.health.on_refused.assert_called_once()
+        write(store, b"b")
         store.recover(1.0)
+        store.commit()
         assert (store.health.failure, store.health.has_unstored) == (None, False)
-        await until(lambda: store.gate is not None and not store.gate.is_shut)
-        assert store.gate.safe > number
+        assert store.write_counter == store.disk.sequence
         assert {key for slot in store.records if len(slot) for key in slot} == {b"a", b"b"}
 
 
 async def test_database_is_not_reopened_while_a_thread_uses_it(path: str) -> None:
-    async with running(path, "always") as (store, slow):
+    async with running(path, "none") as (store, slow):
         write(store, b"a")
+        assert store.sync is not None
+        store.sync(lambda failure: None)
         await until(lambda: store.disk.users == 1)
         store.disk.error = "the disk is full"
         store.recover(1.0)
@@ -160,7 +162,6 @@ async def test_database_is_not_reopened_while_a_thread_uses_it(path: str) -> Non
 async def test_with_durability_everysec_no_write_waits(path: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(syncing, "_SECOND", 0.01)
     async with running(path, "everysec") as (store, slow):
-        assert store.gate is None
         slow.waits = False
         keyspace(store).put(b"a", b"v")
         store.commit()
@@ -195,7 +196,7 @@ async def test_with_durability_none_nothing_is_synced(path: str) -> None:
         keyspace(store).put(b"a", b"v")
         store.commit()
         await trio.sleep(0.02)
-        assert (store.gate, slow.syncs) == (None, 0)
+        assert slow.syncs == 0
 
 
 def test_disk_refusal_is_reported_again_after_a_recovery_that_wrote_nothing(path: str) -> None:

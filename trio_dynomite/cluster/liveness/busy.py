@@ -80,12 +80,16 @@ class BusyNodes:
 
     def tick(self, now_s: float) -> None:
         """Show the beacon that turns go on, and tell the peers of long work."""
-        self.beacon.ticked_s = now_s
+        self.beacon.ticked_s, self.beacon.patience_s = now_s, 0.0
         self.on_tick()
         self._working_s = min(self._working_s, now_s) if any([one() for one in self.long_work]) else inf
         is_due = now_s >= max(self._working_s, self._said_s) + self.settings.heartbeat_s
         if is_due and now_s < self._working_s + BUSY_MAX_S:
             self.say_busy(now_s)
+
+    def expect(self, seconds: float) -> None:
+        """Let the beacon speak during a wait in this turn that shows no progress, and may take so long."""
+        self.beacon.patience_s = seconds
 
     def say_busy(self, now_s: float) -> None:
         """Tell all peers at once that this node is alive, also those that may have no link.

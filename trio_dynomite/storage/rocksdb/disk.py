@@ -2,8 +2,7 @@
 
 Keys belong to areas: one for the headers of records, and one for each container of a body. Changes are
 collected there, and `commit` writes all of them as one batch. So a killed process loses whole turns at the
-end, never half a record. After a power loss, only what was synced is certain (`syncing.py`); syncing here
-would block the node.
+end, never half a record. After a power loss, only what was synced is certain (`syncing.py`).
 
 What is committed is in the database, or in the pages of `deferred.py`. `kept.py` may have a copy.
 
@@ -40,7 +39,6 @@ from trio_dynomite.storage.rocksdb.opening import BLOCK_BYTES, Opened, Tuning, o
 from trio_dynomite.storage.rocksdb.recent import RecentCells
 from trio_dynomite.storage.rocksdb.sparse import SparseBodies
 
-_LARGE_BYTES = 4 << 20
 _UNKNOWN = b"?"
 """Marks a key without pending changes; compared by identity."""
 _FEW = 64
@@ -99,8 +97,7 @@ class Disk:
         self.sequence: int = self.database.latest_sequence_number()
         """RocksDB's own count of all changes, over all runs."""
         self._last_bytes = 0
-        self.large_commit = (0, 0)
-        """The number and the bytes of the last commit whose sync may take long."""
+        self.unsynced_bytes = 0
         self.reopened = 0
         self.hollow: list[tuple[bytes, bytes]] = []
         """Large deleted ranges, whose disk space is freed by compacting them (`tidying.py`)."""
@@ -195,8 +192,7 @@ class Disk:
 
     def _committed_all(self) -> None:
         self.commits += 1
-        if self._last_bytes >= _LARGE_BYTES:
-            self.large_commit = self.commits, self._last_bytes
+        self.unsynced_bytes += self._last_bytes
         self.sequence = self.database.latest_sequence_number()
         self.deferred.committed()
         for kept in self.kept:

@@ -93,6 +93,8 @@ class Fetcher:
     reader: Reader | None = None
     """None: all records are read when they are used."""
     fetched: int = 0
+    is_used: bool = False
+    """Whether this turn has read from the database, or has asked for that."""
     wary: int = _WARY_MAX
     """How many more walks through large bodies are read ahead."""
     careful: int = 0
@@ -102,6 +104,7 @@ class Fetcher:
     draw: Draw | None = None
     """The chance of commands, for the elements that they will draw."""
     ranges: Ranges = field(init=False)
+    _fetched_before: int = 0
     _has_found: bool = False
     """Whether such a request has read in this turn."""
     _read_s: float = 2 * _STOP_S
@@ -116,14 +119,21 @@ class Fetcher:
         self.disk.before_read, self.disk.may_be_slow = self._watch, lambda: self.wary > 0
 
     def _watch(self) -> None:
+        self.is_used = True
         if self.reader is not None:
             self.reader.has_waited()  # from now on, it counts this turn's waits
             self._has_found = self._has_found or self.is_finding()
+
+    def makes_progress(self) -> bool:
+        """Whether very many keys are read for one request or frame, and some came since the last call."""
+        before, self._fetched_before = self._fetched_before, self.fetched
+        return (len(self.wanted) >= self.disk.tuning.many and self.fetched > before) or bool(self.disk.kept)
 
     def when_read(self, ranges: Iterable[Range | None], then: Callable[[], None]) -> bool:
         """As in `Ranges`."""
         if self.reader is None or self.disk.error is not None:
             return True
+        self.is_used = True
         return self.ranges.when_read(ranges, then, self.reader)
 
     def when_here(
@@ -135,7 +145,9 @@ class Fetcher:
         if names == self._served and not self._has_asked_again:
             self._has_asked_again = True  # its next requests may have the same names, and other elements
             return True
-        waiter = _Waiter(names, then, used)
+        if used is None and not self.cache.missing(names):
+            return True
+        waiter, self.is_used = _Waiter(names, then, used), True
         return self._has_records(waiter) and self._has_entries(waiter) and self._has_ranges(waiter)
 
     def _has_records(self, waiter: _Waiter) -> bool:
@@ -231,6 +243,7 @@ class Fetcher:
     def send(self) -> None:
         """Begin to read what the turn has asked for."""
         self.disk.at_hand.clear()
+        self.is_used = False
         if self._unsent:
             assert self.reader is not None
             unsent, self._unsent = self._unsent, []
@@ -243,6 +256,7 @@ class Fetcher:
     ) -> list[Callable[[], None]]:
         """Take the values of a batch; None if they could not be read. Return what must be called now."""
         self.disk.users -= 1
+        self.is_used = True
         self.fetched += len(batch.names)
         self._adapt(len(batch.names), took_s)
         wanted, prefix = self.wanted, self.headers.prefix

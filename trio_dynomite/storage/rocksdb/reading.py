@@ -135,7 +135,7 @@ class Reading:
         """Pass on what was read, and read on in ranges."""
         with suppress(BlockingIOError):
             self._bell[0].recv(THREADS_MAX)
-        self._is_rung = False
+        self._is_rung, self.fetcher.is_used = False, True
         for _ in range(len(self._read)):
             self._under_way -= 1
             self._call(self.fetcher.arrived(*self._read.popleft()))

@@ -33,7 +33,6 @@ from trio_dynomite.errors import ConfigError, ConfigProblem, NoRoomError, Unread
 from trio_dynomite.model import ENGINES, Capabilities
 from trio_dynomite.native import why_missing
 from trio_dynomite.storage.contract import KEYS_A_STEP, SLOTS
-from trio_dynomite.storage.gate import Gate
 from trio_dynomite.storage.in_core import BodiesInCore
 from trio_dynomite.storage.listing import Tally
 from trio_dynomite.storage.metadata import Item
@@ -80,11 +79,11 @@ class RocksStore(Store):
     cache_bytes: int = field(default=CACHE_BYTES, kw_only=True)
     """The memory for recently used records."""
     syncs: Syncs = field(factory=Syncs)
-    on_commit: Callable[[], None] = lambda: None
-    """Called when the gate has a commit to wait for."""
     sync_now: Callable[[], None] = lambda: None
     """Syncs all commits, and waits for that (`syncing.py`)."""
     _syncs_in_turn: bool = False
+    _has_more: bool = True
+    """Whether the next commit has work even if nothing has changed."""
     _look_s: float = 0.0
     _has_hidden: bool = False
     _has_numbered: bool = False
@@ -107,8 +106,7 @@ class RocksStore(Store):
 
     def __attrs_post_init__(self) -> None:
         super().__attrs_post_init__()
-        if self.disk.tuning.durability == ALWAYS:
-            self.gate = Gate(self.disk.commits, self.disk.commits)
+        self._syncs_in_turn = self.disk.tuning.durability == ALWAYS
         self._synced_sequence = self.disk.sequence
         if damage := self.disk.opened.log_damage:
             self.start = self.start.without(f"RocksDB's log is damaged ({damage})")
@@ -323,6 +321,13 @@ class RocksStore(Store):
 
     def commit(self) -> None:
         """Write the changes of the turn in one batch, and begin to fetch what it lacked."""
+        book, disk = self._book, self.disk
+        is_changed = book.cache.is_changed or book.journal.touched or disk.is_pending
+        if is_changed or book.fetcher.is_used or self._has_more or disk.commits != self._looked_at:
+            self._end_turn()
+            self._has_more = bool(disk.error or disk.deferred.used or disk.kept)
+
+    def _end_turn(self) -> None:
         self._book.fetcher.end_turn()
         self._commit(settles=bool(self.disk.deferred.used) and not self.is_congested)
         if self.disk.abandoned is not None:
@@ -342,12 +347,6 @@ class RocksStore(Store):
                 if self.disk.is_damaged:
                     self.health.on_unreadable(UnreadableError(self.disk.error))
                 self.health.on_refused()
-            if self.gate is not None and self.gate.is_shut:  # no sync will open it
-                self.gate.refuse(self.gate.safe + 1)
-                self.gate.confirm(self.gate.made)
-        elif self.gate is not None and self.gate.made != self.disk.commits:
-            self.gate.made = self.disk.commits
-            self.on_commit()
 
     def is_unstored(self, keys: Sequence[bytes]) -> bool:
         """As in `Store`."""
@@ -361,6 +360,7 @@ class RocksStore(Store):
         """As in `Store`."""
         self.health.on_unreadable(error)
         self.disk.abandon(error)
+        self._has_more = True
 
     def _commit(self, *, settles: bool = False) -> None:
         if self.disk.abandoned is not None:
@@ -376,12 +376,12 @@ class RocksStore(Store):
 
     @property
     def write_counter(self) -> int:
-        """As in `Store`. It covers no write whose reply waits for a sync."""
-        return self.disk.sequence if self.gate is None else self._synced_sequence
+        """As in `Store`. It covers no write whose sync has failed."""
+        return self._synced_sequence if self.disk.tuning.durability == ALWAYS else self.disk.sequence
 
     def sync_each_write(self, *, is_on: bool) -> None:
-        """As in `Store`. Open connections cannot get a gate, so each turn waits for its sync."""
-        self._syncs_in_turn = is_on
+        """As in `Store`."""
+        self._syncs_in_turn, self._has_more = is_on, True
 
     def begin_sync(self) -> int | None:
         """Begin a sync. Return the newest commit, or None if that needs none."""
@@ -393,17 +393,14 @@ class RocksStore(Store):
         if failure is not None:
             self.syncs.failed += 1
             self.health.failure = self.disk.error = f"a sync failed: {failure}"
-            self.health.has_unstored = True
+            self.health.has_unstored = self._has_more = True
             return
         self.syncs.note(number, took_s)
-        self._synced_sequence = self._syncing_sequence
-        if self.gate is not None:
-            self.gate.confirm(number)
-            if self.gate.is_shut:
-                self.on_commit()
+        self._synced_sequence, self.disk.unsynced_bytes = self._syncing_sequence, 0
 
     def recover(self, now_s: float) -> None:
         """Check now and then whether the disk has room, and then write the pending changes."""
+        self._has_more = True
         if self.is_congested:
             self._release_writers(now_s)
         if now_s < self._look_s:
@@ -418,7 +415,7 @@ class RocksStore(Store):
             self.disk.recover()
             self._refused_at = -1  # after a failed sync, the next refusal may come with no commit between
             self._commit()
-            self._recovered()
+            self.syncs.number = -1  # the earlier log is in tables, but what was pending needs a sync
         self.health.failure, self.health.has_unstored = self.disk.error, self.disk.error is not None
         if self.health.failure is None and free < self.reserve:
             self.health.failure = f"{free} bytes are free there, fewer than storage.reserve ({self.reserve})"
@@ -431,13 +428,6 @@ class RocksStore(Store):
             for go_on in self._end_congestion():
                 with self.beside_damage():
                     go_on()
-
-    def _recovered(self) -> None:
-        """Write what was pending: the database was reopened, and its earlier log is in tables."""
-        if self.gate is not None and self.disk.error is None:
-            self.gate.made = self.disk.commits
-            self.syncs.number = -1
-            self.on_commit()
 
     def figures(self) -> dict[str, object]:
         """As in `Store`."""
@@ -472,9 +462,9 @@ class NativeRocksStore(BodiesInCore, RocksStore):
         packing, make_cache = NativePacking(self._bodies), partial(Cache, self._table)
         return Book(self.disk, self._calendar, journal, packing, make_cache, self.cache_bytes)
 
-    def commit(self) -> None:
-        """As in `RocksStore`. Also free a part of the large bodies that were deleted."""
-        super().commit()
+    def _end_turn(self) -> None:
+        """Also free a part of the large bodies that were deleted."""
+        super()._end_turn()
         self._bodies.free_garbage()
 
 

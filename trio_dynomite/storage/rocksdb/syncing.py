@@ -1,14 +1,12 @@
-"""Sync commits to the disk in a thread, so that they survive a loss of power.
+"""Sync commits to the disk, so that they survive a loss of power.
 
 Each commit reaches the operating system before its turn ends, so a process that is killed loses nothing. To
 survive a loss of power, RocksDB's log must also be synced:
 
-* `always`: after each commit, as soon as no other sync runs. The store's gate holds back the replies of a
-  turn until a sync that began after it has ended. One sync covers all turns since the last.
-* `everysec`: each second, if there was a commit.
+* `always`, or after `CONFIG SET appendfsync always`: within each turn that writes, before its output leaves.
+  The requests that arrive meanwhile share the next sync. A thread would cost more than a fast disk.
+* `everysec`: each second, in a thread, if there was a commit.
 * `none`: when the node stops.
-
-After `CONFIG SET appendfsync always`, each turn that writes waits for a sync instead.
 
 At any durability, a node also syncs for WAITAOF, and before the previous owners delete slots that it has
 copied.
@@ -27,11 +25,13 @@ from math import inf
 import trio
 from attrs import define, field
 
-from trio_dynomite.storage.rocksdb.opening import ALWAYS, EVERY_SECOND
+from trio_dynomite.storage.rocksdb.opening import EVERY_SECOND
 from trio_dynomite.storage.rocksdb.store import RocksStore
 from trio_dynomite.storage.saving import OnSaved
 
 _SECOND = 1.0
+_LARGE_BYTES, _SYNCED_A_SECOND = 4 << 20, 8 << 20
+"""A sync shows no progress, so a large one gets the time that a slow disk needs for its bytes."""
 
 
 @define(eq=False)
@@ -41,6 +41,8 @@ class Syncing:
     store: RocksStore
     turn: Callable[[Callable[[], None]], object]
     """Runs a function in a turn of the hub."""
+    expect: Callable[[float], None] = lambda seconds: None
+    """Called before a sync in a turn, with the time that a slow disk needs for it, if that is long."""
     _wanted: trio.Event = field(factory=trio.Event)
     _callbacks: list[OnSaved] = field(factory=list)
 
@@ -50,9 +52,6 @@ class Syncing:
     async def run(self) -> None:
         """Sync when it is due, until cancelled."""
         durability = self.store.disk.tuning.durability
-        if durability == ALWAYS:
-            self.store.on_commit = self.wake
-            self.wake()
         while True:
             with trio.move_on_after(_SECOND if durability == EVERY_SECOND else inf):
                 await self._wanted.wait()
@@ -61,19 +60,17 @@ class Syncing:
             for on_synced in callbacks:
                 self.turn(partial(on_synced, self.store.disk.error))
 
-    def wake(self) -> None:
-        """Sync soon: something was committed."""
-        self._wanted.set()
-
     def want(self, on_synced: OnSaved) -> None:
         """Request a sync of all turns up to this one."""
         self._callbacks.append(on_synced)
-        self.wake()
+        self._wanted.set()
 
     def _sync_in_turn(self) -> None:
         store = self.store
         if (number := store.begin_sync()) is None:
             return
+        if store.disk.unsynced_bytes >= _LARGE_BYTES:
+            self.expect(store.disk.unsynced_bytes / _SYNCED_A_SECOND)
         began_s, failure = time.monotonic(), None
         try:
             store.disk.database.flush_wal(True)
