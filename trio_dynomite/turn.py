@@ -28,7 +28,8 @@ class Turn:
     """How long the turn has taken so far; 0 unless that is long."""
     attempt: Callable[[str, Callable[[], object], Callable[[], None]], object] = lambda name, step, _: step()
     """What `aside` calls. A node puts its rule for side jobs here (`node/services.py`)."""
-    _soon: deque[Callable[[], None]] = field(factory=deque)
+    waiting: deque[Callable[[], None]] = field(factory=deque)
+    """What `soon` has left for the next turn."""
 
     def begin(self, now_ms: int, mono_s: float) -> tuple[float, float]:
         """Set the time. Return the seconds since the last turn began, and by how many milliseconds more
@@ -51,11 +52,11 @@ class Turn:
     @property
     def has_more(self) -> bool:
         """Whether another turn should follow immediately."""
-        return bool(self._soon)
+        return bool(self.waiting)
 
     def soon(self, act: Callable[[], None]) -> None:
         """Call `act` in the next turn. Long work is done in slices this way."""
-        self._soon.append(act)
+        self.waiting.append(act)
 
     def aside(
         self, name: str, step: Callable[[], object], give_up: Callable[[], None] = lambda: None
@@ -67,8 +68,8 @@ class Turn:
 
     def run_waiting(self) -> None:
         """Do what the last turn has left."""
-        for _ in range(len(self._soon)):
-            self._soon.popleft()()
+        for _ in range(len(self.waiting)):
+            self.waiting.popleft()()
 
 
 def end_turn(end: Callable[[], None], flush: Callable[[], bool]) -> None:

@@ -2,15 +2,19 @@
 
 from random import Random
 
+import msgspec
 import pytest
 
 from tests.fuzz.spoiling import RUNS, spoil, spoil_packed, spoilt, watched
 from tests.unit.cluster.peer_subject import A, B, Pair, Pipe, acquainted
 from trio_dynomite.cluster.connections.incoming import Incoming
 from trio_dynomite.cluster.links.link import Link
+from trio_dynomite.cluster.links.packed import entries_reader, usual_reader
 from trio_dynomite.membership.member import encode_member
 from trio_dynomite.model import Level
-from trio_dynomite.protocol.frames import PROTOCOL, Kind, encode
+from trio_dynomite.native import why_missing
+from trio_dynomite.protocol.frames import PROTOCOL, FrameReader, Kind, encode
+from trio_dynomite.protocol.messages import read_answer, read_request
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.verify import verify
 
@@ -91,6 +95,37 @@ def test_nonsense_from_a_peer_ends_its_connection_at_most(opener: bool) -> None:
 
     coordinator = pair.coordinators[name]
     assert all([verify(coordinator.store, slot) for slot in range(SLOTS)])
+
+
+@pytest.mark.skipif(why_missing() is not None, reason=f"no native core: {why_missing()}")
+@pytest.mark.parametrize("opener", [True, False], ids=["of who asks", "of who answers"])
+def test_the_core_decodes_frames_as_python_does_or_leaves_them(opener: bool) -> None:
+    pair, there, _ = acquainted()
+    talk(pair)
+    frames, store = bodies((there.near if opener else there.far).said), pair.coordinators[A].store
+    read_usual = usual_reader(store, "read_requests" if opener else "read_answers")
+    read, kinds = read_request if opener else read_answer, set[type]()
+
+    for seed in range(10 * RUNS):
+        rng = Random(seed)
+        said = [spoil_frame(rng, one) if rng.randrange(2) else one for one in rng.choices(frames, k=3)]
+        data = b"".join([len(one).to_bytes(HEAD, "big") + one for one in said])
+        data = data[: rng.choice([len(data), rng.randrange(len(data))])]
+
+        messages, rest = read_usual(data)
+
+        reader = FrameReader(read_effects=store.read_effects, read_entries=entries_reader())
+        expected = [read(*frame) for frame in reader.feed(data.removesuffix(rest))]
+        assert data.endswith(rest), seed
+        assert not reader.rest, seed
+        assert [*map(comparable, messages)] == [*map(comparable, expected)], seed
+        kinds.update(map(type, messages))
+    assert len(kinds) >= 3
+
+
+def comparable(message: object) -> bytes:
+    """Its encoding. Spoiled values may not be equal to themselves, or not be decodable."""
+    return msgspec.msgpack.encode([type(message).__name__, message], enc_hook=lambda packed: packed.packed())
 
 
 def test_nonsense_from_a_stranger_ends_its_connection_at_most() -> None:

@@ -57,18 +57,15 @@ class Roster:
     """Links that have collected frames in this turn."""
     unflushed_acceptors: list[Acceptor] = field(factory=list)
     revoked: Revoked = field(factory=Revoked)
+    store: Store = field(init=False)
     busy: BusyNodes = field(init=False)
     grants: Grants = field(init=False)
 
     def __attrs_post_init__(self) -> None:
+        self.store = self.keyspace.store
         self.busy = BusyNodes(self.neighbours, self.acceptors, self.settings)
         self.grants = Grants(self.turn, self.broadcasts)
         self.neighbours.on_woken = self._woken
-
-    @property
-    def store(self) -> Store:
-        """The node's store."""
-        return self.keyspace.store
 
     @property
     def awake(self) -> Iterable[Peer]:

@@ -58,6 +58,7 @@ LAPSE_S = 0.2
 """A node without a turn for this long may have been paused: it checks whether it is still primary."""
 _LONG_TURN_S = 0.02
 """From then on, the time of commands moves on. The native core moves it for the first 10 ms by itself."""
+_MILLISECOND_S = 0.001
 LEAP_MS = 50
 """If the wall clock gains this much on the monotonic one, it leapt or the machine slept: peers are
 notified."""
@@ -113,6 +114,8 @@ class Coordinator:
     messages: HeldMessages = field(factory=HeldMessages)
     counters: Counters = field(init=False)
     expiry: Expiry = field(init=False)
+    _advanced_ms: int = field(default=-1, init=False)
+    """The wall clock to which those of commands and timestamps were set."""
 
     def __attrs_post_init__(self) -> None:
         roster = self.roster
@@ -123,8 +126,17 @@ class Coordinator:
 
     def begin(self, now_ms: int, mono_s: float) -> None:
         """Begin a turn at this wall-clock and monotonic time."""
-        self.set_time(now_ms, mono_s)
+        if not self.keep_pace(now_ms, mono_s):
+            self.set_time(now_ms, mono_s)
         self.turn.run_waiting()
+
+    def keep_pace(self, now_ms: int, mono_s: float) -> bool:
+        """Move the time on within a millisecond, so that no other clock changes. False: use `set_time`."""
+        turn = self.turn
+        if now_ms != self._advanced_ms or (lapse_s := mono_s - turn.mono_s) >= _MILLISECOND_S:
+            return False
+        turn.mono_s, turn.steady_ms = mono_s, turn.steady_ms + lapse_s * 1000
+        return True
 
     def set_time(self, now_ms: int, mono_s: float) -> None:
         """Move the clocks on, and check whether this node is still primary. No request runs."""
@@ -135,6 +147,7 @@ class Coordinator:
             self.cluster.leases.check()
             self.cluster.lag.note_lapse(lapse_s)
         self.cluster.timekeeper.advance_clock()
+        self._advanced_ms = now_ms if self.roster.has_served else -1
 
     def keep_time(self) -> None:
         """Between two requests, move the time of commands on if the turn has become long.
@@ -142,6 +155,7 @@ class Coordinator:
         Otherwise, a lock that is taken behind a long script would have expired when its client gets it."""
         if (spent_s := self.read_mono_s() - self.turn.mono_s) > _LONG_TURN_S:
             self.cluster.timekeeper.spend(int(spent_s * 1000))
+            self._advanced_ms = -1
 
     def update_time(self) -> None:
         """Bring the time up to date for a peer's requests. Its earlier frames may have had large values."""
@@ -155,17 +169,21 @@ class Coordinator:
 
     def end(self) -> None:
         """End the turn: write to storage and send what was collected."""
+        roster, executor = self.roster, self.executor
         if self.store.written is not None:
             self.written_keys.end_turn()
         self.uncommitted.end_turn()
         self.store.commit()
-        self.sender.end_turn()
+        if self.sender.dirty:
+            self.sender.end_turn()
         if self.messages.waiting:
             self.messages.publish()
-        self.roster.flush()
-        if self.executor.found_in_turn:
-            self.executor.found, self.executor.found_in_turn = {}, {}
-        self.executor.listed_in_turn.clear()
+        if roster.unflushed_links or roster.unflushed_acceptors:
+            roster.flush()
+        if executor.found_in_turn:
+            executor.found, executor.found_in_turn = {}, {}
+        if executor.listed_in_turn:
+            executor.listed_in_turn.clear()
 
     def retry_waiting(self) -> None:
         """Try again what waits: something may be possible now."""

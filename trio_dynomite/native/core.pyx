@@ -864,6 +864,15 @@ cdef class Core:
                 self._missing(&request, missing)
         return missing
 
+    def place(self, PackedList requests not None) -> tuple[object, bool]:
+        """Return the replica set of a peer's first request, and whether it writes; None if Python must take it."""
+        cdef Packed data = Packed(requests.buffer.data, requests.buffer.data + requests.buffer.size)
+        cdef Request request
+        cdef ReplicaSet replica_set = self.placer.place(None, &request) if read_packed(&data, &request) else None
+        if replica_set is None or replica_set is self.placer.several:
+            return None, False
+        return replica_set.owner, (<Command>request.command).writes
+
     def run_group(
         self, ReplicaSet replica_set not None, PackedList requests not None, PackedList replies not None, int resp,
         int need

@@ -9,7 +9,13 @@ from trio_dynomite.server.paced import Paced
 
 class Loop:
     def __init__(
-        self, core: Core, set_time: Callable[[], None], fail: Callable[[Paced, Exception], None]
+        self,
+        core: Core,
+        hub: object,
+        set_time: Callable[[], None],
+        keep_pace: Callable[[int, float], bool],
+        is_unfinished: Callable[[], bool],
+        fail: Callable[[Paced, Exception], None],
     ) -> None: ...
     def add(self, fd: int, client: Client, tls: Tls | None, write: Callable[[bytes], None]) -> None: ...
     def remove(self, fd: int) -> None: ...

@@ -1,17 +1,21 @@
 """The loop around the core: wait for sockets, read, let the core serve the bytes, send the replies.
 
-It touches only the sockets of clients that are free: Python has no request of theirs and no unsent output.
-Everything else is left to the hub (`hub/hub.py`). Turns that leave nothing to Python follow each other here
-for up to ten milliseconds. Only this module and `tls.pyx` have sockets or a clock.
+The core gets the sockets of clients that are free: Python has no request of theirs and no unsent output. If a
+turn leaves work for Python, or other sockets are ready, the loop runs the rest of it as the hub would
+(`hub/hub.py`), but leaves out the steps that have nothing to do. So a frame of a peer costs little more than its
+handler. Turns follow each other here for up to ten milliseconds.
 """
 
 cimport cython
+from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
+from cpython.object cimport PyObject
 from libc.errno cimport EAGAIN, EINTR, errno
 from libc.stdint cimport int64_t, uint8_t, uint32_t
 
-from trio_dynomite.native.buffers cimport Buffer, extend
+from trio_dynomite.native.buffers cimport Buffer, add, extend
 from trio_dynomite.native.clients cimport LONG_BYTES, Client
 from trio_dynomite.native.core cimport Core
+from trio_dynomite.native.fields cimport Field, assign, is_none, read
 from trio_dynomite.native.tls cimport Tls
 
 cdef extern from "<sys/epoll.h>" nogil:
@@ -66,6 +70,9 @@ cdef int64_t _monotonic_ns() noexcept nogil:
     return _now_ns(CLOCK_MONOTONIC)
 
 
+include "channels.pxi"
+
+
 @cython.final
 cdef class Socket:
     """A client's connection."""
@@ -78,17 +85,21 @@ cdef class Socket:
 
 @cython.final
 cdef class Loop:
-    """Runs the turns of one node that need no Python code."""
+    """Runs the turns of one node while they follow each other."""
 
     cdef Core core
-    cdef object set_time, fail
+    cdef object hub, set_time, keep_pace, is_unfinished, fail
+    cdef object waiting  # as in `Turn`
+    cdef dict channels  # the hub's
     cdef list sockets  # by file descriptor
 
-    def __init__(self, Core core not None, set_time, fail) -> None:
+    def __init__(self, Core core not None, hub, set_time, keep_pace, is_unfinished, fail) -> None:
         """`set_time` tells the node the time, so that it checks its leases. It must run no request.
-        `fail` takes a session whose request has raised an exception, and that exception."""
-        self.core, self.set_time, self.fail, self.sockets = core, set_time, fail, []
-        core.tallies.stopwatch = _monotonic_ns
+        `keep_pace` is the coordinator's, and `is_unfinished` the raw node's. `fail` takes a session whose request
+        has raised an exception, and that exception."""
+        self.core, self.hub, self.channels, self.sockets = core, hub, hub.channels, []
+        self.set_time, self.keep_pace, self.is_unfinished, self.fail = set_time, keep_pace, is_unfinished, fail
+        self.waiting, core.tallies.stopwatch = core.turn.waiting, _monotonic_ns
 
     def add(self, int fd, Client client not None, Tls tls, write) -> None:
         """Serve a client whenever it is free."""
@@ -110,16 +121,14 @@ cdef class Loop:
         return <Socket>self.sockets[fd] if 0 <= fd < len(self.sockets) else None
 
     def wait(self, int epoll, int wait_ms, bint once):
-        """Wait for sockets and run turns, until Python has something to do or the maximum time has passed.
-        With `once`, run only one turn.
+        """Wait for sockets and run turns, until the hub must run one or the maximum time has passed. With `once`,
+        only serve the core's clients.
 
-        Return (file descriptor, events) of each socket that is left to Python, or None if no socket was
-        ready."""
+        Return (file descriptor, events) of each socket that is left to the hub, or None if no turn is due."""
         cdef Core core = self.core
-        cdef int count, at
-        cdef int64_t now_ns, until_ns = _now_ns(CLOCK_MONOTONIC) + STAY_NS
-        cdef list rest = []
-        cdef bint has_come = False
+        cdef int count, at, left
+        cdef int64_t now_ms, now_ns, until_ns = _now_ns(CLOCK_MONOTONIC) + STAY_NS
+        cdef bint needs_python, is_due = False
         cdef Socket socket
         if core.resumed or core.bundles:
             wait_ms = 0
@@ -129,10 +138,9 @@ cdef class Loop:
                 with nogil:
                     count = epoll_wait(epoll, _events, EVENTS, wait_ms)
                 if count <= 0:
-                    return [] if has_come else None
-                has_come = True
-                now_ns = _now_ns(CLOCK_MONOTONIC)
-                if not core.advance(_now_ns(CLOCK_REALTIME) // 1_000_000, now_ns):
+                    return [] if is_due else None
+                now_ns, now_ms, left = _now_ns(CLOCK_MONOTONIC), _now_ns(CLOCK_REALTIME) // 1_000_000, 0
+                if not core.advance(now_ms, now_ns):
                     core.leave()
                     self.set_time()
                     core.enter()
@@ -141,18 +149,58 @@ cdef class Loop:
                     socket = self._socket(_events[at].data.fd)
                     try:
                         if socket is None or _events[at].events != EPOLLIN or not self._read(socket):
-                            rest.append((_events[at].data.fd, _events[at].events))
+                            _events[left] = _events[at]
+                            left += 1
                     except Exception as error:
                         core.leave()
                         self.fail(socket.client.session, error)
                         core.enter()
                         once = True
-                if core.needs_python():
-                    return rest
-                if not self._send_all() or rest or once or now_ns > until_ns:
-                    return rest
+                needs_python = core.needs_python()
+                is_due = not (left or needs_python)
+                if not (needs_python or self._send_all()) or once or not (is_due or wait_ms):
+                    return [(_events[at].data.fd, _events[at].events) for at in range(left)]
+                if not (is_due or self._turn(left)) or now_ns > until_ns:
+                    return []
         finally:
             core.leave()
+
+    cdef bint _turn(self, int count) except -1:
+        """As `Hub.turn`, for the first events. Return False if another turn must follow at once."""
+        cdef int64_t began_ns = _now_ns(CLOCK_MONOTONIC)
+        cdef int at
+        hub = self.hub
+        self.core.leave()
+        try:
+            if not self.keep_pace(_now_ns(CLOCK_REALTIME) // 1_000_000, began_ns / 1e9):
+                self.set_time()
+            for at in range(count):
+                if (channel := self.channels.get(_events[at].data.fd)) is not None:
+                    try:
+                        _on_ready(channel, _events[at].events)
+                    except Exception as error:
+                        hub.on_error(error)
+                        channel.close("internal error")
+                    if _now_ns(CLOCK_MONOTONIC) - began_ns > STAY_NS:
+                        hub.between()
+            hub.end()
+            if not self._flush_all() or self.is_unfinished():
+                hub.finish()
+            hub.ended((_now_ns(CLOCK_MONOTONIC) - began_ns) / 1e9)
+            return not (self.core.resumed or self.core.bundles or self.waiting)
+        finally:
+            self.core.enter()
+
+    cdef bint _flush_all(self) except -1:
+        """Send the output of a turn. Return False if that may have caused more work."""
+        cdef bint is_all = True
+        self._send_all()
+        cdef list touched = self.hub.touched
+        if touched:
+            self.hub.touched = []
+            for channel in touched:
+                is_all &= _flush(channel)
+        return is_all
 
     cdef bint _read(self, Socket socket) except -1:
         """Read once from a client, and let the core serve it. Return False if Python must read."""

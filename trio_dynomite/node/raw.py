@@ -6,7 +6,8 @@ This is the only place where a node is put together. The process (`process.py`) 
 1. `begin` with the time;
 2. bytes for the handlers of connections (`open_session`, `Callers.accept`, `Dialer.open_link`), and datagrams
    for `gossip`;
-3. `end`, then send what was written to the connections, until nothing is left (`turn.end_turn`);
+3. `end`, then send what was written to the connections, until nothing is left (`turn.end_turn`, and
+   `is_unfinished`);
 4. `flushed`. If `has_more`, another turn follows; otherwise `ticker.look` sets the alarm.
 """
 
@@ -19,6 +20,7 @@ from typing import TYPE_CHECKING
 from attrs import define, field
 
 from trio_dynomite.cluster.liveness.gossip_view import GossipView
+from trio_dynomite.coordinator.replication.uncommitted import UncommittedWrites
 from trio_dynomite.coordinator.ticker import Ticker
 from trio_dynomite.membership.endpoint import Endpoint
 from trio_dynomite.membership.gossip import make_gossip
@@ -44,6 +46,7 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.hints.keeper import HintKeeper
     from trio_dynomite.config import Settings
     from trio_dynomite.coordinator.coordinator import Coordinator
+    from trio_dynomite.native.watch import Watch
     from trio_dynomite.storage.store import Store
     from trio_dynomite.topology.partitioner import Partitioner
 
@@ -63,6 +66,8 @@ class RawNode:
     keeper: HintKeeper | None = None
     """Of the hints on a disk."""
     on_state: Callable[[NodeState], None] = lambda state: None
+    is_unfinished: Callable[[], bool] = lambda: True
+    """Whether another `end` may have work, although the last one's output was sent without trouble."""
 
     def __attrs_post_init__(self) -> None:
         turn = self.coordinator.turn
@@ -75,6 +80,23 @@ class RawNode:
         self.coordinator.failover.on_state = self._on_state
         self.coordinator.roster.busy.on_busy = self.gossip.say_busy
         self.coordinator.disk.on_unstored = self.server.withhold
+        if self.server.native is not None and self.coordinator.store.gate is None:
+            self.is_unfinished = self._watch_leftovers().has_any
+
+    def _watch_leftovers(self) -> Watch:
+        """Watch where a late step of `end` can leave work for an earlier one."""
+        from trio_dynomite.native.watch import Watch  # compiled, or not
+
+        coordinator = self.coordinator
+        assert isinstance(coordinator.uncommitted, UncommittedWrites)
+        return Watch(
+            (self.server, "touched abandoned"),
+            (coordinator.roster, "unflushed_links unflushed_acceptors"),
+            (coordinator.sender, "dirty"),
+            (coordinator.messages, "waiting"),
+            (coordinator.store, "written"),
+            (coordinator.uncommitted.tails, "has_changed"),
+        )
 
     def begin(self, now_ms: int, mono_s: float) -> None:
         """Begin a turn at this wall-clock and monotonic time."""
@@ -82,21 +104,21 @@ class RawNode:
 
     def end(self) -> None:
         """End a turn: do the periodic work that is due, and write everything to storage and connections."""
-        coordinator, server = self.coordinator, self.server
-        if server.native is not None:
-            server.native.end()
+        coordinator, server, native = self.coordinator, self.server, self.server.native
+        if native is not None:
+            native.end()
         if coordinator.turn.mono_s >= self.ticker.may_s:
             self.ticker.go_on(coordinator.turn.mono_s)
-            if server.native is not None and server.native.core.is_congested:
-                server.native.end()  # if writers were released: the next commit may congest the disk again
+            if native is not None and native.core.is_congested:
+                native.end()  # if writers were released: the next commit may congest the disk again
         coordinator.end()
         if server.touched or server.abandoned:
             # A reply may let commands run that waited for it, and those have effects to send.
             server.end()
             coordinator.end()
-        if server.native is not None:
-            server.native.committed()
-        if self.keeper is not None:
+        if native is not None and (gate := coordinator.store.gate) is not None:
+            native.core.is_gated = gate.is_shut
+        if self.keeper is not None and self.keeper.budget.touched:
             try:
                 self.keeper.commit()
             except Exception as error:  # the log has its own backoff, and must see each turn's changes
@@ -109,10 +131,10 @@ class RawNode:
 
     def has_more(self) -> bool:
         """Whether another turn must follow, even if no bytes arrive."""
+        if self.coordinator.turn.waiting:
+            return True
         native = self.server.native
-        return self.coordinator.turn.has_more or (
-            native is not None and bool(native.core.resumed or native.core.bundles)
-        )
+        return native is not None and bool(native.core.resumed or native.core.bundles)
 
     def has_stored_all(self, *, has_opened: bool) -> bool:
         """Whether a stop may be noted as orderly. `has_opened`: this run has read its store."""

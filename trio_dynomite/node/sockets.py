@@ -38,7 +38,10 @@ def make_hub(
     if native is not None:
         from trio_dynomite.native.poll import Loop  # compiled, or not
 
-        hub.quick = Loop(native.core, lambda: coordinator.set_time(*read_clocks()), native.fail)
+        def set_time() -> None:
+            coordinator.set_time(*read_clocks())
+
+        hub.quick = Loop(native.core, hub, set_time, coordinator.keep_pace, raw.is_unfinished, native.fail)
     return hub
 
 

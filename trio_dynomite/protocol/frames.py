@@ -10,6 +10,7 @@ A connection carries the requests and effects of the node that opened it, and th
 
 import enum
 from collections.abc import Callable, Generator
+from struct import Struct
 from typing import Any
 
 import msgspec
@@ -47,7 +48,7 @@ QUORUM_FRAME, JOINT = 1 << 31, 1 << 30
 has a command on several keys."""
 UNREAD = -1
 """In place of the kind of a frame that is decoded in steps. Its one field is these `FrameSteps`."""
-_LONG_BYTES = 1 << 17
+LONG_BYTES = 1 << 17
 _HEAD, _LONG_HEAD = 4, 12
 _TOKEN = 4
 
@@ -142,6 +143,7 @@ def _as_received(value: object) -> msgspec.Raw:
 
 _EFFECTS, _RELAY = int(Kind.EFFECTS), int(Kind.RELAY)
 _WITH_RECORDS = frozenset([Kind.EFFECTS, Kind.RELAY, Kind.RECORDS, Kind.SLOTS, Kind.DELTAS])
+_pack_head, _pack_effects_head = Struct(">IB").pack, Struct(">IBI").pack
 _encoder = msgspec.msgpack.Encoder(enc_hook=_as_received)
 _decoder = msgspec.msgpack.Decoder()
 encode_body = _encoder.encode
@@ -156,7 +158,9 @@ def _head(length: int) -> bytes:
 
 def frame(kind: int, body: bytes) -> bytes:
     """Encode a frame with an encoded body."""
-    return b"%b%c%b" % (_head(len(body) + 1), kind, body)
+    if (length := len(body) + 1) <= SHORT_MAX:
+        return _pack_head(length, kind) + body
+    return b"%b%c%b" % (_head(length), kind, body)
 
 
 def effects_head(kind: int, token: int, size: int) -> bytes:
@@ -166,7 +170,9 @@ def effects_head(kind: int, token: int, size: int) -> bytes:
     It is 0 for effects that need no primary. A receiver whose view has another primary since then still
     merges the effects, except those of a quorum frame. Its ACK rejects the frame, so that it does not count
     towards a consistency level."""
-    return b"%b%c%b" % (_head(size + 1 + _TOKEN), kind, token.to_bytes(_TOKEN, "big"))
+    if (length := size + 1 + _TOKEN) <= SHORT_MAX:
+        return _pack_effects_head(length, kind, token)
+    return b"%b%c%b" % (_head(length), kind, token.to_bytes(_TOKEN, "big"))
 
 
 def encode(kind: int, *fields: Any) -> bytes:
@@ -187,7 +193,7 @@ def decode_effects(body: memoryview) -> tuple[int, Any]:
 ReadEntries = Callable[[memoryview, int], list[Any]]
 """Decodes the entries of a frame, each a list. The field at the given index may stay encoded, and behaves
 like a list."""
-_LISTS = {int(Kind.GROUPS): 6, int(Kind.ANSWERS): 2}
+LISTS = {int(Kind.GROUPS): 6, int(Kind.ANSWERS): 2}
 """The index of the long list in each entry: requests or replies."""
 
 
@@ -215,18 +221,18 @@ class FrameReader:
     """Decodes the body of a GROUPS or ANSWERS frame."""
     read_in_steps: ReadInSteps | None = None
     """Is offered the body of a long frame with records."""
-    _rest: bytearray = field(factory=bytearray)
+    rest: bytearray = field(factory=bytearray)
     """An incomplete frame. It grows in place, since joining a long one would cause a pause."""
     _wanted: int = 0
-    """The size of `_rest` at which the frame may be complete."""
+    """The size of `rest` at which the frame may be complete."""
 
     def feed(self, data: bytes | bytearray) -> list[tuple[int, list[Any]]]:
         """Return the (kind, fields) of every frame that `data` completes. Raises ProtocolError."""
-        if self._rest:
-            self._rest += data
-            if len(self._rest) < self._wanted:
+        if self.rest:
+            self.rest += data
+            if len(self.rest) < self._wanted:
                 return []
-            data, self._rest = self._rest, bytearray()
+            data, self.rest = self.rest, bytearray()
         frames: list[tuple[int, list[Any]]] = []
         start, size = 0, len(data)
         view = memoryview(data)
@@ -247,18 +253,18 @@ class FrameReader:
                 self._wanted = end - start
                 break
             whole = view[start + head : end]
-            frames.append(self._read(whole) if length < _LONG_BYTES else self._read_long(whole))
+            frames.append(self._read(whole) if length < LONG_BYTES else self._read_long(whole))
             start = end
         if start < size:
-            self._rest += view[start:]
+            self.rest += view[start:]
             self._wanted = max(self._wanted, _HEAD + 1) if size - start > _HEAD else _HEAD + 1
         return frames
 
     def _read(self, data: memoryview) -> tuple[int, list[Any]]:
         """Decode one frame into (kind, fields). A token comes after the fields of the body."""
         kind = data[0]
-        if kind in _LISTS:
-            return kind, [self.read_entries(data[1:], _LISTS[kind])]
+        if kind in LISTS:
+            return kind, [self.read_entries(data[1:], LISTS[kind])]
         if kind != _EFFECTS and kind != _RELAY:
             return kind, decode_array(data[1:])
         origin, effects = self.read_effects(data[1 + _TOKEN :])

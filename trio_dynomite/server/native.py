@@ -60,6 +60,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.routing.table import RoutingTable
     from trio_dynomite.native.clients import Client, Rights
     from trio_dynomite.native.core import Core
+    from trio_dynomite.native.watch import Watch
     from trio_dynomite.server.server import Server
     from trio_dynomite.server.session import Session
     from trio_dynomite.topology.ring import Ring
@@ -89,6 +90,26 @@ class NativeServer:
     """For each wait for a storage server: when it began, and what lets its client go on."""
     _is_late: bool = field(default=False, init=False)
     """Whether such clients go on in this turn without their records."""
+    _is_troubled: bool = field(default=False, init=False)
+    _modes: Watch = field(init=False)
+    """All that `_learn_modes` and `_learn_ring` depend on."""
+
+    def __attrs_post_init__(self) -> None:
+        from trio_dynomite.native.watch import Watch  # compiled, or not
+
+        server, coordinator = self.server, self.server.coordinator
+        self._modes = Watch(
+            (self, "_is_late"),
+            (server, "modes"),
+            (server.pause, "is_for_all"),
+            (server.limits, "unfinished"),
+            (server.statistics.tallies, "slow_s"),
+            (server.homes.routing, "homing"),
+            (coordinator.table, "ring"),
+            (coordinator.eviction, "is_limited limit"),
+            (coordinator.store, "is_congested may_forget"),
+            (coordinator.store.health, "failure shortage"),
+        )
 
     # Clients
 
@@ -111,10 +132,9 @@ class NativeServer:
             if not data:
                 return
         # Python delays the requests of a client that does not read its replies.
-        if session.is_plain and session.pipe.unsent < TURN_BYTES and self._learn_modes():
+        if session.is_plain and session.pipe.unsent < TURN_BYTES and self._learn():
             turn = self.server.coordinator.turn
             session.describe(client)
-            self._learn_ring()
             is_served = self.core.serve(client, data, turn.now_ms, turn.mono_s)
             assert is_served, "the time of the turn needs no check"
             client.hand_over()
@@ -191,21 +211,25 @@ class NativeServer:
 
     def for_groups(self) -> Bundles | None:
         """Return what runs the groups of peers, if the core may run any."""
-        if self._has_trouble():
-            return None
-        self._learn_ring()
-        return self.bundles
+        self._learn()
+        return None if self._is_troubled else self.bundles
 
-    def _learn_modes(self) -> bool:
-        """Tell the core what concerns all clients. Return whether it may serve any."""
+    def _learn(self) -> bool:
+        """Tell the core what concerns all clients, if that has changed. Return whether it may serve any."""
+        if self._modes.has_changed():
+            self._learn_ring()
+            self._learn_modes()
+        return self.core.is_on
+
+    def _learn_modes(self) -> None:
         core, modes, pause = self.core, self.server.modes, self.server.pause
         core.show = self._show if modes & MONITORED else None
         core.pauses_writes, core.placer.input_max = pause.is_on, self.server.limits.unfinished
         core.is_congested = self.server.coordinator.store.is_congested
         core.tallies.times_each = bool(modes & TIMED)
         core.tallies.slow_ns = int(min(self.server.statistics.tallies.slow_s, _NEVER_S) * 1e9)
-        core.is_on = not ((pause.is_on and pause.is_for_all) or self._is_late or self._has_trouble())
-        return core.is_on
+        self._is_troubled = self._has_trouble()
+        core.is_on = not ((pause.is_on and pause.is_for_all) or self._is_late or self._is_troubled)
 
     def _show(self, session: Session, data: bytes) -> None:
         for args in session.requests_in(data):
@@ -221,12 +245,20 @@ class NativeServer:
 
     def end(self) -> None:
         """End a turn: go on with the requests that the core has kept, and send those for other nodes."""
+        core = self.core
+        if core.resumed or self._fetches:
+            self._go_on()
+        if core.bundles:
+            self.bundles.send()
+        if core.sampled:
+            self._repair_reads()
+
+    def _go_on(self) -> None:
         self._is_late = bool(self._fetches) and self._end_late_waits()
         if resumed := self.core.resumed:
             clients = resumed[:]
             resumed.clear()
-            if not self.server.coordinator.store.capabilities.is_in_memory and self._learn_modes():
-                self._learn_ring()
+            if not self.server.coordinator.store.capabilities.is_in_memory and self._learn():
                 clients = self.core.resume(clients, self.fail)
             for client in clients:
                 try:
@@ -235,14 +267,6 @@ class NativeServer:
                 except Exception as error:
                     self.fail(client.session, error)
         self._is_late = False
-        self.bundles.send()
-        if self.core.sampled:
-            self._repair_reads()
-
-    def committed(self) -> None:
-        """Let the core's replies wait with all others, if storage has not confirmed the turn's writes."""
-        gate = self.server.coordinator.store.gate
-        self.core.is_gated = gate is not None and gate.is_shut
 
     def _repair_reads(self) -> None:
         coordinator = self.server.coordinator
@@ -256,8 +280,7 @@ class NativeServer:
 
     def flushed(self) -> None:
         """Prepare the core for turns without Python. The connections have sent what they could."""
-        self._learn_ring()
-        self._learn_modes()
+        self._learn()
         if self._served:
             for session, client in self._served.items():
                 if session.is_plain and not session.pipe.unsent:

@@ -444,7 +444,7 @@ class SimNode:
             self.simulation.timeline.after(_TURN_S, self._turn_ahead)
 
     def _flush(self) -> bool:
-        """Send what the turn has written. Return whether there was anything for a peer or the server."""
+        """Send what the turn has written. Return whether it must be ended once more."""
         self._flushes += 1
         assert self._flushes < FLUSHES_MAX, f"a turn of {self.name} does not end"
         if self.front.native is not None:
@@ -452,7 +452,7 @@ class SimNode:
         if self.disk is not None:
             self.disk.work(self.coordinator.turn.mono_s)
         has_requests = self.server is not None and self.server.flush()
-        return self.simulation.network.flush() or has_requests
+        return (self.simulation.network.flush() and self.raw.is_unfinished()) or has_requests
 
     def _turn_ahead(self) -> None:
         self._has_turn_ahead = False

@@ -86,7 +86,7 @@ def test_pending_entries_are_built_in_steps_on_every_node(monkeypatch: pytest.Mo
         body.read(group, consumer, part, 5, None)
     payload = encode(STREAM, stream_bytes(body))
     monkeypatch.setattr(long_frames, "LONG", 1000)
-    monkeypatch.setattr("trio_dynomite.protocol.frames._LONG_BYTES", 1000)
+    monkeypatch.setattr("trio_dynomite.protocol.frames.LONG_BYTES", 1000)
     simulation, assign, assigned = started(), Group.assign, [0]
 
     def counted(steps: Any) -> Any:

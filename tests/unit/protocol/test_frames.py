@@ -120,7 +120,7 @@ def test_long_frame_in_many_pieces_is_decoded_only_once(monkeypatch: pytest.Monk
 
     assert reader.feed(frame[-1:])[0][1][0][0][0] == 1
     assert len(reads) == 1
-    assert not reader._rest
+    assert not reader.rest
 
 
 @given(st.integers(0, 255), st.lists(st.one_of(st.integers(-(2**63), 2**64 - 1), st.binary(), st.none())))

@@ -16,7 +16,7 @@ from trio_dynomite.cluster.connections.tunnels import Tunnels
 from trio_dynomite.cluster.links.acceptor import Acceptor
 from trio_dynomite.cluster.links.frame_queue import FrameQueue
 from trio_dynomite.cluster.links.long_frames import reader_in_steps
-from trio_dynomite.cluster.links.packed import entries_reader
+from trio_dynomite.cluster.links.packed import entries_reader, usual_reader
 from trio_dynomite.cluster.links.strangers import Strangers
 from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.cluster.liveness.rhythm import Rhythm
@@ -122,7 +122,8 @@ class Incoming:
             self._end(Goodbye("my disk is full, and I hold all that I may until there is room"))
             return
         try:
-            for kind, fields in self._reader.feed(data):
+            rest = data if self._reader.rest or self.is_closed else self._line.receive_usual(data)
+            for kind, fields in self._reader.feed(rest) if rest else ():
                 if self.acceptor is None and kind not in (Kind.HELLO, Kind.MEMBERS, Kind.KNOCK):
                     raise ProtocolError("the first frame must be HELLO")
                 if self.is_closed:
@@ -132,7 +133,8 @@ class Incoming:
         except MISTAKES as mistake:
             self._broke(mistake)
         else:
-            self._show_progress()
+            if rest:
+                self._show_progress()
 
     def _show_progress(self) -> None:
         """Repeat the last acknowledgement while a long frame arrives, since pings wait behind it.
@@ -191,6 +193,7 @@ class Incoming:
         """Take all frames from now on. The connection replaces an older one of the same peer."""
         roster, callers = self.roster, self.callers
         peer.called_from, self._reader.frame_max = self.caller, FRAME_MAX
+        self._line.read_usual = usual_reader(roster.store, "read_requests")
         self._alive_s = peer.granted_s = roster.turn.mono_s
         callers.strangers.left(self)
         for older in [other for other in roster.acceptors if other.peer is peer]:

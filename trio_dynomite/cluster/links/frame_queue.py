@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
+from trio_dynomite.cluster.links.packed import ReadUsual, read_none
 from trio_dynomite.data.uses import Uses, uses_of_effects
 from trio_dynomite.errors import UnreadableError
 from trio_dynomite.protocol.frames import MISTAKES, UNREAD
@@ -42,6 +43,8 @@ _LINE_MAX = 64
 """With more waiting frames, nothing is read from the peer."""
 _PASSED_BYTES = 32 << 20
 """The same while heartbeats pass, since that wait lasts longer than a peer waits for a heartbeat."""
+_WITH_KEYS = frozenset([Effects, Groups, Digest])
+"""Of the usual frames."""
 _WRITING = (Effects, Groups, Slots, Records, Deltas)
 
 
@@ -67,6 +70,7 @@ class FrameQueue:
     """Ends the connection after a malformed frame."""
     keys_of_groups: Callable[[list[GroupEntry]], list[bytes]] = lambda groups: []
     uses_of_groups: Callable[[list[GroupEntry]], Uses] = lambda groups: ()
+    read_usual: ReadUsual = read_none
     _fetches: bool = field(init=False)
     """Whether some records are not in memory."""
     undecoded: int = 0
@@ -92,6 +96,16 @@ class FrameQueue:
     def holds_heartbeats(self) -> bool:
         """Whether a heartbeat has arrived, and waits for storage."""
         return self._heartbeats > 0
+
+    def receive_usual(self, data: bytes) -> bytes:
+        """Take the first frames in `data` if they are usual ones. Return the rest, for `receive`."""
+        messages, rest = self.read_usual(data)
+        for message in messages:
+            if self._frames or (self._fetches and type(message) in _WITH_KEYS):
+                self.take(message)
+            else:
+                self.handle(message)
+        return rest
 
     def receive(self, kind: int, fields: list[Any]) -> None:
         """Handle a frame that has arrived, now or after the ones before it. May raise one of `MISTAKES`."""

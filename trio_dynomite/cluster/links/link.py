@@ -9,7 +9,7 @@ in the same turn: requests fail, effects become hints.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, Protocol
 
 from attrs import define, field
@@ -19,7 +19,7 @@ from trio_dynomite.cluster.links.clocks import Offset
 from trio_dynomite.cluster.links.frame_queue import FrameQueue
 from trio_dynomite.cluster.links.long_frames import reader_in_steps
 from trio_dynomite.cluster.links.outbox import Outbox
-from trio_dynomite.cluster.links.packed import entries_reader, raw
+from trio_dynomite.cluster.links.packed import entries_reader, raw, usual_reader
 from trio_dynomite.cluster.links.tunnel import TunnelPipe
 from trio_dynomite.data.effect import Flat
 from trio_dynomite.errors import UnreadableError
@@ -30,12 +30,12 @@ from trio_dynomite.protocol.frames import (
     FrameReader,
     Kind,
     effects_head,
+    encode,
 )
 from trio_dynomite.protocol.messages import (
     Ack,
     AnswerEntry,
     Answers,
-    Digest,
     Digests,
     Fetch,
     Fields,
@@ -99,8 +99,8 @@ the digest is delayed, None if the link has ended."""
 class Questions:
     """A pending DIGEST frame."""
 
-    answers: list[DigestAnswer]
-    ours: list[int]
+    answers: Sequence[DigestAnswer]
+    ours: Sequence[int]
     asked_s: float
     is_late: bool = False
     """The callbacks have been called with LATE."""
@@ -180,6 +180,7 @@ class Link:
         store = self.store
         self.outbox = Outbox(self.pipe, store.peer_gate)
         self._line = FrameQueue(store, self.turn, self.pipe, read_answer, self._handle, self._broke)
+        self._line.read_usual = usual_reader(store, "read_answers")
         self._reader = FrameReader(read_entries=entries_reader(), read_in_steps=reader_in_steps(store))
 
     @property
@@ -335,12 +336,13 @@ class Link:
             self._send_questions()
 
     def _send_questions(self) -> None:
-        questions, self._questions = self._questions, []
-        self.outbox.write(Digest([keys for keys, _, _ in questions], is_mixed=True).encoded())
-        # This turn's effects were sent before, so the peer's digests will include them, too.
-        digest_of = self.digest_of
-        ours = [digest_of(keys) if known is None else known for keys, _, known in questions]
-        self._digests.append(Questions([answer for _, answer, _ in questions], ours, self.turn.mono_s))
+        (keys, answers, ours), self._questions = zip(*self._questions, strict=True), []
+        self.outbox.write(encode(Kind.DIGEST, keys, True))  # as in `Digest`
+        if None in ours:
+            # This turn's effects were sent before, so the peer's digests will include them, too.
+            both = zip(keys, ours, strict=True)
+            ours = tuple([self.digest_of(asked) if known is None else known for asked, known in both])
+        self._digests.append(Questions(answers, ours, self.turn.mono_s))
 
     def _ask(self, asked: Asked) -> int:
         number = self._next_id
@@ -358,8 +360,9 @@ class Link:
         self.heard_s = self.turn.mono_s
         self.received_bytes += len(data)
         try:
-            for kind, fields in self._reader.feed(data):
-                self._line.receive(kind, fields)
+            if rest := data if self._reader.rest else self._line.receive_usual(data):
+                for kind, fields in self._reader.feed(rest):
+                    self._line.receive(kind, fields)
             self._line.received(len(data))
         except MISTAKES as error:
             self._broke(error)
@@ -377,7 +380,8 @@ class Link:
 
     def _on_answers(self, answers: Answers) -> None:
         # Requests that were not executed come first: later ones on the same lane must not overtake them.
-        for entry in sorted(answers.entries, key=_is_done):
+        entries = answers.entries
+        for entry in entries if len(entries) == 1 else sorted(entries, key=_is_done):
             self._asked.pop(entry.number, _NOBODY).answer(entry.replies, entry.clock)
 
     def _on_results(self, results: Results) -> None:

@@ -1,7 +1,7 @@
 """Lists of requests, replies and effects, which are Python's, or the native core's
 (`native/packed.pyx`, `native/effects.pyx`)."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any
 
 import msgspec
@@ -9,12 +9,29 @@ import msgspec
 from trio_dynomite.data.effect import Flat
 from trio_dynomite.native import compiled
 from trio_dynomite.protocol.frames import ReadEntries, decode_entries, encode_body
+from trio_dynomite.protocol.messages import Fields
+from trio_dynomite.storage.in_core import InCore
+from trio_dynomite.storage.store import Store
 
 
 def entries_reader() -> ReadEntries:
     """Reads frames with such lists."""
     read: ReadEntries = compiled("packed", "read_entries", decode_entries)
     return read
+
+
+ReadUsual = Callable[[bytes], tuple[Sequence[Fields], bytes]]
+"""Decodes some frames at the beginning of bytes, and returns their messages and the other bytes."""
+
+
+def usual_reader(store: Store, name: str) -> ReadUsual:
+    """Return a function of `native/frames.pyx`, if the store merges the core's effects."""
+    return compiled("frames", name, read_none) if isinstance(store, InCore) else read_none
+
+
+def read_none(data: bytes) -> tuple[Sequence[Fields], bytes]:
+    """Leave all frames to the `FrameReader`."""
+    return (), data
 
 
 def raw(values: Any) -> Any:

@@ -92,7 +92,7 @@ class Bundles:
         assert replica_set.native is not None
         replies = type(requests)()
         self.core.run_group(replica_set.native, requests, replies, options[2], replica_set.acks[options[1]])
-        if ticket is not None:
+        if ticket is not None and replies:
             ticket.record(replica_set.batch, replies)
         return Ran(self, replica_set, options, requests, replies, ticket)
 

@@ -151,9 +151,28 @@ class Serving:
                 if acceptor.is_full or not self.run_together(answer, options, requests):
                     answer.refuse()
                 continue
-            args = requests[0]
-            lanes = self._lanes_for(answer, args) if lane else answer.lanes
-            self.run(answer, (*options, lanes), args, answer.until_s)
+            if lane or acceptor.is_full or not self._run_in_core(answer, options, requests):
+                args = requests[0]
+                lanes = self._lanes_for(answer, args) if lane else answer.lanes
+                self.run(answer, (*options, lanes), args, answer.until_s)
+
+    def _run_in_core(self, answer: Served, options: tuple[Level, Level, int], requests: Any) -> bool:
+        """Run a lone request that follows no other. False: the core cannot; nothing was done."""
+        bundles = self.bundles() if answer.lanes is None and type(requests) is not list else None
+        replica_set, writes = (None, False) if bundles is None else bundles.core.place(requests)
+        if bundles is None or replica_set is None or not replica_set.serves:
+            return False
+        if not writes:
+            return bundles.serve_reads(replica_set, options, requests, answer)
+        if not replica_set.is_ready or replica_set.acks[options[1]] < 0:
+            return False
+        before = self.router.keyspace.clock.last
+        ran = bundles.run(replica_set, options, requests, answer.ticket)
+        if ran.replies:
+            answer.acceptor.writing.add(answer)
+            answer.made(before)
+            ran.promise(partial(answer.have, 0))
+        return bool(ran.replies)
 
     def _is_misrouted(self, acceptor: Acceptor, group: GroupEntry) -> bool:
         """Whether a request was routed by another ring, and may need the transaction coordinator in this one.

@@ -107,11 +107,12 @@ class Recalls:
         The end of a lock can overtake its effects on the way to a replica. So for as long as a read can take,
         only a primary, which has them in order, gets digests of such a key. For other datacenters, replies to
         quorum writes wait for their effects instead."""
-        is_near = peer.node.datacenter == self.post.roster.node.datacenter
+        if not (self.locks or self._returned) or self.post.roster.is_far(peer):
+            return []
         locks, returned, of_key = self.locks, self._returned, self.post.table.of_key
         return [
             at
-            for at, asked in enumerate(questions if is_near and (locks or returned) else ())
+            for at, asked in enumerate(questions)
             for key in ((asked,) if isinstance(asked, bytes) else asked)
             if key in locks or (key in returned and of_key(key).primary is not peer)
         ]

@@ -52,6 +52,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.routing.table import RoutingTable
 
 _NOT_ONLY_QUORUMS = ~int(Condition.ONLY_QUORUMS)
+_STANDBY = NodeState.STANDBY
 _REPLIES_KEPT = 5
 """For so many request timeouts. On an overloaded machine, a request has up to five."""
 
@@ -419,15 +420,11 @@ class UncommittedWrites(WriteGate):
     def end_turn(self) -> None:
         """Store the changes with the records of this turn."""
         tails = self.tails
-        unsent = [(one.batch, len(one.batch.effects)) for one in self._pending if one.batch.effects]
-        # A write at DC_ONE may spare a key that is stored. A batch that only waits is no change: each
-        # commit to a server makes the hub end the turn once more.
-        if self._has_stored_keys and unsent and unsent != self._unsent:
-            self.has_changed = True
-        self._unsent = unsent
+        if self._pending or self._unsent:
+            self._note_unsent()
         # It may stop before the next tick. The next run would put committed writes in doubt, and fetch whole
         # values.
-        if self._has_stored_keys and not self._has_keys and self.roster.own.state is NodeState.STANDBY:
+        if self._has_stored_keys and self.roster.own.state is _STANDBY and not self._has_keys:
             tails.has_changed = True
         if self.unconfirmed.has_changed:
             self.has_changed, self.unconfirmed.has_changed = True, False
@@ -435,6 +432,14 @@ class UncommittedWrites(WriteGate):
             self._has_stored_keys = self.has_changed or self._has_keys
             self.has_changed = tails.has_changed = tails.terms.has_changed = False
             self.roster.store.metadata.keep_uncommitted()
+
+    def _note_unsent(self) -> None:
+        """A write at DC_ONE may spare a key that is stored. A batch that only waits is no change: each commit
+        to a server makes the hub end the turn once more."""
+        unsent = [(one.batch, len(one.batch.effects)) for one in self._pending if one.batch.effects]
+        if self._has_stored_keys and unsent and unsent != self._unsent:
+            self.has_changed = True
+        self._unsent = unsent
 
     def tick(self) -> None:
         """Do the periodic work. Keys that are committed by now are removed from storage."""

@@ -353,10 +353,17 @@ class ReplicaSet:
                 peers, count = self.copies, count - counts_itself
             else:
                 peers = self.remote.get(datacenter, [])
-            known = [peer for peer in peers if self.knows(peer)]
-            if len(known) > count:
-                known.sort(key=lambda peer: (bool(peer.link and peer.link.is_late), not peer.acknowledges))
-            chosen += known[:count]
+            hindered: list[Peer] = []
+            for peer in peers:
+                if count > 0 and self.knows(peer):
+                    if peer.acknowledges and not (peer.link and peer.link.is_late):
+                        chosen.append(peer)
+                        count -= 1
+                    else:
+                        hindered.append(peer)
+            if hindered:
+                hindered.sort(key=lambda peer: (bool(peer.link and peer.link.is_late), not peer.acknowledges))
+                chosen += hindered[:count]
         return chosen
 
     def readers(self) -> list[Peer]:

@@ -85,6 +85,8 @@ class RoutingTable:
 
     def of_effects(self, effects: Flat) -> ReplicaSet:
         """Return the replica set of the first effect."""
+        if len(self.replica_sets) == 1:
+            return self.replica_sets[0]
         effects = first_of(effects)
         return self.of_slot(effects[1]) if effects[0] == FLUSH else self.of_key(effects[2])
 

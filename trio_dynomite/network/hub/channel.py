@@ -27,7 +27,7 @@ _READ_BYTES = 1 << 16
 _JOIN_BYTES = 1 << 20
 _JOIN_PARTS = 64
 _BROKEN = poller.ERR | poller.HUP
-_READING = (True, False)
+READING = (True, False)
 """Wait for input only."""
 _NO_LINGER = struct.pack("ii", 1, 0)
 _buffer = bytearray(_READ_BYTES)
@@ -74,7 +74,7 @@ class Channel:
     """It is in the hub's list of channels with output."""
     _is_full: bool = False
     """More than `output_max` was unsent. `drained` is called when half of that is left."""
-    _watched: tuple[bool, bool] = _READING
+    _watched: tuple[bool, bool] = READING
     room_made: int = 0
     """See `PeerPipe`."""
     client: Client | None = None
@@ -184,7 +184,7 @@ class Channel:
             self._end_trickle()
         try:
             self._send()
-            if self._pending is None and self._watched is _READING and not self._closing:
+            if self._pending is None and self._watched is READING and not self._closing:
                 return
         except BlockingIOError:
             pass
@@ -220,7 +220,7 @@ class Channel:
         unsent = self.unsent
         wanted = (not self._held and unsent <= self.output_max, self._pending is not None)
         if wanted != self._watched:
-            self._watched = _READING if wanted == _READING else wanted
+            self._watched = READING if wanted == READING else wanted
             self.hub.watch(self, read=wanted[0], write=wanted[1])
         if unsent > self.output_max:
             self._is_full = True

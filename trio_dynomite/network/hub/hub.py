@@ -41,10 +41,10 @@ class Flushable(Protocol):
 
 
 class Quick(Protocol):
-    """The loop around the native core, which serves simple requests before a turn begins."""
+    """The loop around the native core. It serves simple requests, and runs turns that follow each other."""
 
     def wait(self, epoll: int, wait_ms: int, once: bool) -> list[tuple[int, int]] | None:
-        """Wait for sockets and serve some. Returns the others, or None if none was ready."""
+        """Wait for sockets and serve some. Returns the others, or None if no turn is due."""
 
     def flush(self) -> None:
         """Send the core's replies, or write them to their channels."""
@@ -56,7 +56,7 @@ class Quick(Protocol):
 READ = poller.IN | poller.PEER_CLOSED
 WRITE = poller.OUT
 _STAY_S = 0.01
-_LINGER_S = 0.001
+_LINGER_S = 0.002
 
 
 @define(eq=False)
@@ -88,7 +88,8 @@ class Hub:
     is_closed: bool = False
     """No turn may run any more."""
     _poller: poller.Poller = field(factory=poller.new_poller)
-    _channels: dict[int, Ready] = field(factory=dict)
+    channels: dict[int, Ready] = field(factory=dict)
+    """By file descriptor."""
     touched: list[Flushable] = field(factory=list)
     """Channels with new output."""
     lingering: LingeringClose = field(init=False)
@@ -98,25 +99,25 @@ class Hub:
 
     def add(self, channel: Ready) -> None:
         """Add a channel's socket to the set."""
-        self._channels[channel.fd] = channel
+        self.channels[channel.fd] = channel
         self._poller.register(channel.fd, READ)
 
     def watch(self, channel: Ready, *, read: bool, write: bool) -> None:
         """Choose the events for a channel's socket."""
-        if channel.fd in self._channels:
+        if channel.fd in self.channels:
             self._poller.modify(channel.fd, (READ if read else 0) | (WRITE if write else 0))
 
     def remove(self, channel: Ready) -> None:
         """Remove a channel's socket from the set."""
         if self.quick is not None:
             self.quick.remove(channel.fd)
-        if self._channels.pop(channel.fd, None) is not None:
+        if self.channels.pop(channel.fd, None) is not None:
             self._poller.unregister(channel.fd)
 
     def turn(self, act: Callable[[], None] | None = None, wait_s: float = 0) -> bool:
         """Run one turn, in which `act` is called, if given. Returns whether a socket was ready.
 
-        `wait_s` limits the wait for a first event. It should be at most a millisecond, because all tasks
+        `wait_s` limits the wait for a first event. It should be very short, because all tasks
         wait. An exception of `act` is raised when the turn has ended, since that has served others, too."""
         try:
             # Work in slices gets one in each turn, so the core must not go on with turns of its own.
@@ -125,7 +126,7 @@ class Hub:
                 return False
             started = time.perf_counter()
             self.begin()
-            channels = self._channels
+            channels = self.channels
             for fd, event in events or ():
                 channel = channels.get(fd)
                 if channel is not None:
@@ -136,15 +137,8 @@ class Hub:
                         channel.close("internal error")
                     self.between()
             failure = None if act is None else _failure_of(act)
-            end_turn(self.end, self._flush)
-            if self.lingering.leaving:
-                self.lingering.look()
-            self.turns += 1
-            took_s = time.perf_counter() - started
-            if took_s * 1000 > self.turn_ms_max:
-                self.turn_ms_max = took_s * 1000
-            self.on_turn(took_s)
-            self.after()
+            self.finish()
+            self.ended(time.perf_counter() - started)
             if not wait_s:
                 self.on_wait()
         except Exception as error:
@@ -153,6 +147,20 @@ class Hub:
         if failure is not None:
             raise failure
         return events is not None
+
+    def finish(self) -> None:
+        """End a turn, and send its output."""
+        end_turn(self.end, self._flush)
+
+    def ended(self, took_s: float) -> None:
+        """Take note of a turn that has sent its output."""
+        if self.lingering.leaving:
+            self.lingering.look()
+        self.turns += 1
+        if took_s * 1000 > self.turn_ms_max:
+            self.turn_ms_max = took_s * 1000
+        self.on_turn(took_s)
+        self.after()
 
     def _wait(self, wait_s: float, once: bool) -> list[tuple[int, int]] | None:
         """Return the ready sockets, or None if there are none."""
@@ -186,7 +194,7 @@ class Hub:
 
     def close(self) -> None:
         """Close all channels and the set."""
-        for channel in list(self._channels.values()):
+        for channel in list(self.channels.values()):
             channel.close()
         self._poller.close()
         self.is_closed = True

@@ -1,0 +1,118 @@
+"""The turns that the native loop runs itself do what those of the hub do."""
+
+import socket
+from collections.abc import Iterator
+
+import pytest
+
+from tests.conformance.native_subject import NativeSubject
+from tests.unit.network.hub.lines import Handler, Line
+from trio_dynomite.native import why_missing
+from trio_dynomite.network.hub.channel import Channel
+from trio_dynomite.network.hub.clock import both_clocks
+
+pytestmark = pytest.mark.skipif(why_missing() is not None, reason=f"no native core: {why_missing()}")
+
+
+class Node(NativeSubject):
+    """With this machine's clocks, as the loop reads them."""
+
+    def _read_clocks(self) -> tuple[int, float]:
+        return both_clocks()
+
+    def open_line(self, echo: int = 1) -> Line:
+        near, far = socket.socketpair()
+        far.setblocking(False)
+        self.wires.append(far)
+        handler = Handler(Channel(self.hub, near), echo)
+        handler.channel.open(handler)
+        return Line(self.hub, far, handler)
+
+    def stay(self) -> None:
+        """Let the loop take what has arrived. After a pause, it leaves the first turn to the hub."""
+        self.hub.begin()
+        while self.hub.turn(wait_s=0.001):
+            pass
+
+
+@pytest.fixture
+def node() -> Iterator[Node]:
+    node = Node(is_native=True)
+    yield node
+    node.hub.close()
+    for wire in node.wires:
+        wire.close()
+
+
+def test_input_is_handled_and_counted_and_its_output_sent(node: Node) -> None:
+    line = node.open_line(echo=2)
+    for data in (b"one ", b"two "):
+        line.send(data)
+        node.stay()
+
+    assert line.read() == b"one one two two "
+    assert (line.channel.traffic.received, line.channel.traffic.sent, line.channel.unsent) == (8, 16, 0)
+
+
+def test_output_that_the_socket_does_not_take_follows_in_order(node: Node) -> None:
+    line, pieces, found = node.open_line(), [bytes([number]) * 30_000 for number in range(40)], b""
+    for piece in pieces:
+        assert line.send(piece) == len(piece)
+        node.stay()
+    assert line.channel.unsent
+
+    while more := line.read():
+        found += more
+        node.stay()
+
+    assert found == b"".join(pieces)
+
+
+def test_a_held_channel_is_not_read(node: Node) -> None:
+    line = node.open_line()
+    line.channel.hold(True)
+    line.send(b"later")
+    node.stay()
+    assert line.handler.got == b""
+
+    line.channel.hold(False)
+    node.stay()
+
+    assert line.read() == b"later"
+
+
+def test_a_handler_that_raises_loses_only_its_connection(node: Node) -> None:
+    broken, other, errors = node.open_line(), node.open_line(), list[Exception]()
+    node.hub.on_error, broken.handler.received = errors.append, lambda data: 1 / 0
+    for line in (broken, other):
+        line.send(b"data")
+
+    node.stay()
+
+    assert ([*map(type, errors)], broken.handler.ends) == ([ZeroDivisionError], ["internal error"])
+    assert other.read() == b"data"
+
+
+def test_work_for_the_next_turn_follows_the_output_without_more_input(node: Node) -> None:
+    line, seen = node.open_line(), list[bytes]()
+
+    def received(data: bytes) -> None:
+        line.channel.write(data)
+        node.server.coordinator.turn.soon(lambda: seen.append(line.read()))
+
+    line.handler.received = received
+    line.send(b"first")
+    node.stay()
+
+    assert seen == [b"first"]
+
+
+def test_what_a_failed_send_causes_is_sent_in_the_same_turn(node: Node) -> None:
+    lost, other = node.open_line(), node.open_line()
+    lost.handler.closed = lambda reason: other.channel.write(b"it is gone")
+    lost.send(b"data")
+    lost.far.shutdown(socket.SHUT_RD)
+
+    node.stay()
+
+    assert other.read() == b"it is gone"
