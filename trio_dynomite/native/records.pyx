@@ -405,6 +405,22 @@ cdef class Table:
             counts,
         )
 
+    def record_count(self, int first, int last) -> int:
+        """As `Listing.record_count`."""
+        cdef int64_t total = 0
+        cdef int slot
+        for slot in range(max(first, 0), min(last + 1, self.slot_count)):
+            total += self.places[slot].used
+        return total
+
+    def filled(self, slots) -> list[int]:
+        """As `Listing.filled`."""
+        cdef int slot, first, stop
+        if type(slots) is range and slots.step == 1:
+            first, stop = max(slots.start, 0), min(slots.stop, self.slot_count)
+            return [slot for slot in range(first, stop) if self.places[slot].used]
+        return [slot for slot in slots if self.places[self.checked(slot)].used]
+
     def marked(self, int slot) -> list[bytes]:
         """As `Listing.marked`."""
         cdef Places* places = &self.places[self.checked(slot)]
@@ -995,66 +1011,35 @@ cdef class Sums:
 
 
 @cython.final
-cdef class Dead:
-    """The number of records without a value, by slot."""
+cdef class Counts:
+    """A number for each slot, modulo 2**64: `Table.dead`, `dated` or `dates`."""
 
     cdef Table table
+    cdef uint64_t* counts
 
-    def __init__(self, Table table) -> None:
-        self.table = table
+    def __init__(self, Table table not None, str name) -> None:
+        self.table, self.counts = table, table.dates
+        if name != "dates":
+            self.counts = <uint64_t*>(table.dead if name == "dead" else table.dated)
 
     def __len__(self) -> int:
         return self.table.slot_count
 
     def __getitem__(self, object place):
         if isinstance(place, slice):
-            return [self.table.dead[at] for at in range(*place.indices(self.table.slot_count))]
-        return self.table.dead[self.table.checked(place)]
-
-    def __setitem__(self, int slot, int64_t value) -> None:
-        self.table.dead[self.table.checked(slot)] = value
-
-
-@cython.final
-cdef class Dated:
-    """The number of records whose value expires, by slot."""
-
-    cdef Table table
-
-    def __init__(self, Table table) -> None:
-        self.table = table
-
-    def __len__(self) -> int:
-        return self.table.slot_count
-
-    def __getitem__(self, object place):
-        if isinstance(place, slice):
-            return [self.table.dated[at] for at in range(*place.indices(self.table.slot_count))]
-        return self.table.dated[self.table.checked(place)]
-
-    def __setitem__(self, int slot, int64_t value) -> None:
-        self.table.dated[self.table.checked(slot)] = value
-
-
-@cython.final
-cdef class Dates:
-    """The sum of these expiry times, by slot, modulo 2**64."""
-
-    cdef Table table
-
-    def __init__(self, Table table) -> None:
-        self.table = table
-
-    def __len__(self) -> int:
-        return self.table.slot_count
-
-    def __getitem__(self, object place):
-        if isinstance(place, slice):
-            return [self.table.dates[at] for at in range(*place.indices(self.table.slot_count))]
-        return self.table.dates[self.table.checked(place)]
+            return [self.counts[at] for at in range(*place.indices(self.table.slot_count))]
+        return self.counts[self.table.checked(place)]
 
     def __setitem__(self, int slot, object value) -> None:
-        self.table.dates[self.table.checked(slot)] = value & _MASK
+        self.counts[self.table.checked(slot)] = value & _MASK
+
+    def total(self, int first, int last) -> int:
+        """Return the sum over these slots."""
+        cdef uint64_t total = 0
+        cdef int slot
+        for slot in range(max(first, 0), min(last + 1, self.table.slot_count)):
+            total += self.counts[slot]
+        return total
 
 
 @cython.final

@@ -36,18 +36,17 @@ class InCore(Store):
         from trio_dynomite.native.keyspace import Keyspace
 
         self._table = table = records.Table(SLOTS)
-        self.sums, self.dead, self.absent_at = (
-            records.Sums(table),
-            records.Dead(table),
-            records.AbsentAt(table),
-        )
-        self.dated, self.dates = records.Dated(table), records.Dates(table)
+        self.sums, self.absent_at = records.Sums(table), records.AbsentAt(table)
+        self.dead, self.dated, self.dates = (records.Counts(table, one) for one in ("dead", "dated", "dates"))
         self.strings, self._merge_other = Keyspace(table), self._apply
 
     @property
     def is_numbered(self) -> bool:
         """Whether a numbered database was ever used."""
         return self._table.is_numbered or self._is_numbered
+
+    def _total(self, counts: list[int], first: int, last: int) -> int:
+        return counts.total(first, last)  # type: ignore[attr-defined, no-any-return]
 
     def count_as(self, origin: int) -> None:
         """As in `Store`."""

@@ -40,11 +40,14 @@ class Dates:
         for record in records:
             self._date(slot, record, 1)
 
+    def _total(self, counts: list[int], first: int, last: int) -> int:
+        return sum(counts[first : last + 1])
+
     def expiring(self, slots: list[tuple[int, int]], now_ms: int) -> tuple[int, int]:
         """Return how many keys expire in these ranges of slots, and their average time left in
         milliseconds."""
-        count = sum([sum(self.dated[first : last + 1]) for first, last in slots])
-        due_ms = sum([sum(self.dates[first : last + 1]) for first, last in slots])
+        count = sum([self._total(self.dated, first, last) for first, last in slots])
+        due_ms = sum([self._total(self.dates, first, last) for first, last in slots])
         left_ms = (due_ms - count * now_ms) & DIGEST_MASK
         return count, left_ms // count if count and left_ms < 1 << 63 else 0
 
@@ -68,8 +71,12 @@ class Listing(Dates):
     def key_count(self, first: int, last: int) -> int:
         """Count the keys with a value in the slots `first` to `last`, with expired ones that were not removed
         yet."""
-        count = sum(map(len, self.records[first : last + 1])) - sum(self.dead[first : last + 1])
+        count = self.record_count(first, last) - self._total(self.dead, first, last)
         return count - self.hidden.count(first, last)
+
+    def record_count(self, first: int, last: int) -> int:
+        """Count the records in these slots, with tombstones."""
+        return sum(map(len, self.records[first : last + 1]))
 
     def filled(self, slots: Sequence[int]) -> list[int]:
         """Return the slots that have records."""

@@ -91,6 +91,14 @@ class NativeStore(BodiesInCore, MemoryStore):
             return weight(key, record)
         return (_DATED_STRING if record[EXPIRES] else _STRING) + len(key) + len(record[VALUE])
 
+    def record_count(self, first: int, last: int) -> int:
+        """As in `Store`."""
+        return self._table.record_count(first, last)
+
+    def filled(self, slots: Sequence[int]) -> list[int]:
+        """As in `Store`."""
+        return self._table.filled(slots)
+
     def commit(self) -> None:
         """Free a part of the large bodies and huge slots that were deleted."""
         self._bodies.free_garbage()

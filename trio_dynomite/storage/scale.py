@@ -25,10 +25,7 @@ class Scale:
 
     def weigh(self, store: MemoryStore) -> int:
         """Return the bytes of the keys with a value."""
-        counts: list[int] = [
-            size - dead for size, dead in zip(map(len, store.records[:]), store.dead[:], strict=True)
-        ]
-        filled = [slot for slot in (*range(self._next, SLOTS), *range(self._next)) if counts[slot]]
+        filled = [*store.filled(range(self._next, SLOTS)), *store.filled(range(self._next))]
         means, left = self._means, _AT_ONCE
         for slot in filled:
             if left <= 0:
@@ -39,4 +36,5 @@ class Scale:
                 means[slot] = sum(sizes) / len(sizes)
             left -= len(found)
         usual = sum(means.values()) / max(1, len(means))
-        return int(sum([counts[slot] * means.get(slot, usual) for slot in filled]))
+        records, dead = store.records, store.dead
+        return int(sum([(len(records[slot]) - dead[slot]) * means.get(slot, usual) for slot in filled]))

@@ -248,6 +248,11 @@ class Store(Listing):
         nor sent."""
         raise error
 
+    @property
+    def cached_bytes(self) -> int:
+        """The memory of the records that a store on a disk has at hand."""
+        return 0
+
     def figures(self) -> dict[str, object]:
         """Return the engine's fields for INFO."""
         return {}

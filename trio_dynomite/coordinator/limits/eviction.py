@@ -124,8 +124,7 @@ class Eviction:
         store = self.store
         if isinstance(store, MemoryStore):
             return self._scale.weigh(store) if store.usage is None else self.used
-        cached: Any = store.figures().get("rocksdb_records_bytes", 0)
-        return store.health.server_memory or int(cached)
+        return store.health.server_memory or store.cached_bytes
 
     @property
     def _excess(self) -> int:

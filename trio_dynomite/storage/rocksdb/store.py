@@ -429,10 +429,19 @@ class RocksStore(Store):
                 with self.beside_damage():
                     go_on()
 
+    def record_count(self, first: int, last: int) -> int:
+        """As in `Store`, without a call for each slot."""
+        return sum([records.size for records in self.records[first : last + 1]])
+
+    @property
+    def cached_bytes(self) -> int:
+        """As in `Store`."""
+        return self._book.cache.used + self.disk.cells_bytes
+
     def figures(self) -> dict[str, object]:
         """As in `Store`."""
         own = {
-            "rocksdb_records_bytes": self._book.cache.used + self.disk.cells_bytes,
+            "rocksdb_records_bytes": self.cached_bytes,
             "rocksdb_records_fetched": self.fetcher.fetched,
             "rocksdb_room_bytes": max(0, self.room() - self.reserve),
             "rocksdb_deferred_bytes": self.disk.deferred.used,
