@@ -1,4 +1,4 @@
-"""One replica that hangs holds up no quorum read for longer than a moment."""
+"""One replica that hangs holds up no write, and no quorum read for longer than a moment."""
 
 from functools import partial
 
@@ -27,6 +27,22 @@ def test_quorum_reads_go_on_while_one_of_three_replicas_hangs(hung: str, has_cor
     assert len(waits) == 200
     assert max(waits) < 0.25
     assert sorted(waits)[100] < 0.02
+
+
+def test_one_quorum_write_at_a_time_is_as_fast_while_a_replica_hangs() -> None:
+    cluster = SimCluster.started()
+    key, client = cluster.key_of("a1"), cluster.connect("a1")
+
+    def twenty_writes_s() -> float:
+        began_s = cluster.now_s
+        for _ in range(20):
+            assert client.ask(f"SET {key} value") == "OK"
+        return cluster.now_s - began_s
+
+    usual_s = twenty_writes_s()
+    cluster.pause("c1")
+
+    assert twenty_writes_s() < 2 * usual_s
 
 
 @pytest.mark.sampled
