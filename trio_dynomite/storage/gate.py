@@ -1,6 +1,6 @@
 """The gate: hold replies until storage confirms the writes of their turn.
 
-This is for stores whose writes are on disk, or on a server, only some time after the turn. `made` grows with
+This is for stores whose writes are on a server only some time after the turn. `made` grows with
 each commit that writes something, and `confirm` is called when all commits up to one are safe. A turn's
 replies to clients and peers leave when its commits, and all before, are safe. So no client sees anything that
 may still be lost, not even a reader. Turns go on meanwhile, and many commits become safe together.
