@@ -3,11 +3,13 @@ without."""
 
 import socket
 from contextlib import suppress
+from functools import partial
 from random import Random
 from typing import Any
 
 from attrs import define, field
 
+from tests.engines import rocks_store
 from tests.serving import serve_at_once
 from trio_dynomite.cluster.hints.queue import HintQueue
 from trio_dynomite.config.nodes import NodeSettings
@@ -51,6 +53,8 @@ class NativeSubject:
     is_native: bool
     partitioner: str = "slots"
     limits: Limits = field(factory=Limits)
+    is_queue: bool = False
+    """Whether it has one replica set and RocksDB, as after `init --for queue`."""
     passed_ms: int = 0
     hub: Hub = field(init=False)
     server: Server = field(init=False)
@@ -63,9 +67,11 @@ class NativeSubject:
             NodeSettings(name=f"n{at}", rack=f"r{at}", client_port=at, peer_port=10 + at, admin_port=20 + at)
             for at in (1, 2)
         )
-        make_store = NativeStore if self.is_native else MemoryStore
+        in_memory = NativeStore if self.is_native else MemoryStore
+        make_store = partial(rocks_store, has_core=self.is_native) if self.is_queue else in_memory
+        cluster = Cluster(partitioner=self.partitioner, primaries="one rack" if self.is_queue else "spread")
         raw = assemble(
-            Settings(cluster=Cluster(partitioner=self.partitioner), limits=self.limits, nodes=nodes),
+            Settings(cluster=cluster, limits=self.limits, nodes=nodes),
             "n1",
             self._read_clocks(),
             run_id="ab" * 20,

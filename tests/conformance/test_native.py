@@ -165,11 +165,22 @@ def test_requests_that_come_singly_behave_the_same_with_and_without_the_core(req
 @pytest.mark.usefixtures("few_slots")
 @pytest.mark.parametrize("seed", range(int(os.environ.get("USUAL_SEEDS", "8"))))
 def test_native_functions_on_collections_do_what_the_python_functions_do(seed: int) -> None:
-    requests = [["HELLO", str(2 + seed % 2)], *conversation(seed, 600)]
+    compare_usual_forms(seed, conversation(seed, 600), is_queue=False)
+
+
+@pytest.mark.sampled
+@pytest.mark.usefixtures("few_slots")
+@pytest.mark.parametrize("seed", range(int(os.environ.get("USUAL_SEEDS", "8"))))
+def test_scripts_with_undeclared_keys_on_rocksdb_do_the_same_with_and_without_the_core(seed: int) -> None:
+    compare_usual_forms(seed, conversation(seed, 600, declared=["h1"]), is_queue=True)
+
+
+def compare_usual_forms(seed: int, drawn: list[list[str]], *, is_queue: bool) -> None:
+    requests = [["HELLO", str(2 + seed % 2)], *drawn]
     data = [encoded(tuple(map(str.encode, request))) for request in requests]
     pieces = [b"".join(data[at : at + 3]) for at in range(0, len(data), 3)]
 
-    subjects = [NativeSubject(is_native) for is_native in (True, False)]
+    subjects = [NativeSubject(is_native, is_queue=is_queue) for is_native in (True, False)]
     for subject in subjects:
         subject.server.scripts.memory_max = 2 << 20
 
@@ -221,6 +232,20 @@ def test_replicas_with_and_without_the_core_merge_its_effects_on_collections(see
         copies = [cluster.connect(node, "DC_ONE").pipeline(*reads) for node in cluster.nodes]
         first, *others = [[sorted(one[0]), sorted(one[1]), *one[2:]] for one in copies]
         assert others == [first, first]
+
+
+@pytest.mark.usefixtures("few_slots")
+def test_script_with_undeclared_keys_stays_in_the_core_on_rocksdb() -> None:
+    subject = NativeSubject(True, is_queue=True)
+    script = b"""local job = 'job:' .. redis.call('INCR', KEYS[1])
+        redis.call('HSET', job, 'a', 1); redis.call('LPUSH', 'wait', job)
+        return redis.call('HGET', redis.call('RPOPLPUSH', 'wait', 'active'), 'a')"""
+
+    said = replies(subject, subject.connect(), [encoded((b"EVAL", script, b"1", b"id"))] * 2)
+
+    assert said == b"$1\r\n1\r\n" * 2
+    assert not subject.server.scripts.calls.has_run
+    subject.close()
 
 
 def in_core(subject: NativeSubject) -> int:

@@ -1,5 +1,6 @@
 """Long conversations on collections, mostly in the forms that have native functions."""
 
+from collections.abc import Sequence
 from hashlib import sha1
 from random import Random
 
@@ -41,8 +42,8 @@ FORMS = [form.strip() for line in _FORMS.strip().splitlines() for form in line.s
 KEYS = ["h1", "h2", "s1", "s2", "z1", "z2", "l1", "l2", "l3", "x1", "x2"]
 
 
-def conversation(seed: int, length: int) -> list[list[str]]:
-    """Draw requests, of which some are in scripts. None of them blocks."""
+def conversation(seed: int, length: int, declared: Sequence[str] = KEYS) -> list[list[str]]:
+    """Draw requests, of which some are in scripts with these `declared` keys. None of them blocks."""
     rng, added = Random(seed), 0
     requests = [["SCRIPT", "LOAD", CALL], ["XGROUP", "CREATE", "x1", "g", "0", "MKSTREAM"]]
     frequent = rng.choice(["HS", "Z", "LR", "X"])
@@ -55,6 +56,6 @@ def conversation(seed: int, length: int) -> list[list[str]]:
         ]
         if rng.random() < 0.3:
             script = ["EVAL", UNDONE] if rng.random() < 0.2 else ["EVALSHA", sha1(CALL.encode()).hexdigest()]
-            drawn[-1] = [*script, str(len(KEYS)), *KEYS, *drawn[-1]]
+            drawn[-1] = [*script, str(len(declared)), *declared, *drawn[-1]]
         requests += drawn
     return requests

@@ -185,6 +185,8 @@ cdef class Runner:
             keyspace.effects = None
         if not is_done:
             out.size, keyspace.hits, keyspace.misses = before, hits, misses
+        elif keyspace.table.source is not None and keyspace.is_followed and keyspace.hits != hits:
+            _note_reads(self, command, request)
         return is_done
 
     cdef int _run_on_strings(self, Command command, Request* request, Buffer* out, int resp) except -1:
@@ -282,20 +284,14 @@ cdef bint _may_have_sent(Runner runner, Command command) except -1:
     return command is not runner.placer.commands.evalsha or runner.host.scripts.calls.has_run
 
 
-cdef inline int _run_in_cache(
-    Runner runner, ReplicaSet replica_set, Command command, Request* request, Buffer* out, int resp
-) except -1:
-    """As `run_natively`, for a table that is a cache. Its entries have no room for uses, so `HotKeys` has them."""
-    cdef Keyspace keyspace = runner.keyspace
-    cdef uint64_t hits = keyspace.hits
+cdef int _note_reads(Runner runner, Command command, Request* request) except -1:
+    """The entries of a table that is a cache have no room for uses, so `HotKeys` has them."""
     cdef int at = request.first
-    if not runner.run_natively(replica_set.effects, command, request, out, resp):
-        return 0
-    if keyspace.is_followed and keyspace.hits != hits and not command.writes and runner.host.accesses is not None:
+    if not command.writes and runner.host.accesses is not None:
         while at <= request.last:
             runner.host.accesses.note_read(request.slot, request.args[at][:request.sizes[at]])
             at += request.step
-    return 1
+    return 0
 
 
 cdef int _run_on_disk(
@@ -305,7 +301,7 @@ cdef int _run_on_disk(
     cdef size_t before = out.size
     cdef bytes reply
     try:
-        if _run_in_cache(runner, replica_set, command, request, out, resp):
+        if runner.run_natively(replica_set.effects, command, request, out, resp):
             return 0
     except Exception as error:
         out.size, runner.keyspace.effects = before, None
@@ -329,7 +325,7 @@ cdef int _run_on_server(
         is_native = cache.table.held(place.slot, request.args[at], request.sizes[at]) != NULL
         at += request.step
     try:
-        if not (is_native and _run_in_cache(runner, replica_set, command, request, out, resp)):
+        if not (is_native and runner.run_natively(replica_set.effects, command, request, out, resp)):
             runner.call(replica_set, command, request, out, resp)
             runner.has_news |= cache.has_others_changed()
     finally:

@@ -12,7 +12,7 @@ cdef class ScriptCalls:
     cdef Runner runner
     cdef Tallies tallies
     cdef object calls
-    cdef Field database, reached, effects, replaced
+    cdef Field database, is_unrestricted, reached, effects, replaced
     cdef bint may_write
     cdef int64_t budget
 

@@ -1,19 +1,22 @@
 """Runs the commands of scripts by their native functions, without a Python frame; also those of a transaction that
 Python runs.
 
-Of a script, it takes only keys on which that may run any command (`Calls.reached`). So the first use of an undeclared
-key goes through Python, which checks it.
+Of a script, it takes only keys on which that may run any command (`Calls.reached`). It adds undeclared keys while
+all keys have one primary. Otherwise, Python checks the first use of each.
 """
 
 cimport cython
 from cpython.object cimport PyObject
+from libc.stdint cimport uint8_t
 
 from trio_dynomite.data.inverses import Replaced
 
 from trio_dynomite.native.buffers cimport add, add_array, as_bytes, release
+from trio_dynomite.native.clients cimport ReplicaSet
 from trio_dynomite.native.effects cimport Effects
 from trio_dynomite.native.fields cimport field_of, read
 from trio_dynomite.native.keyspace cimport Keyspace
+from trio_dynomite.native.placing cimport Placer
 from trio_dynomite.native.records cimport Entry
 from trio_dynomite.native.requests cimport ARGUMENTS_MAX
 from trio_dynomite.native.ring cimport Place
@@ -31,6 +34,7 @@ cdef class ScriptCalls:
     def __init__(self, Runner runner not None, Tallies tallies not None, calls) -> None:
         self.runner, self.tallies, self.calls = runner, tallies, calls
         self.database, self.reached = field_of(calls, "database"), field_of(calls, "reached")
+        self.is_unrestricted = field_of(calls, "is_unrestricted")
         self.effects, self.replaced = field_of(runner.host, "effects"), field_of(runner.host, "replaced")
 
     def begin(self, host, bint may_write):
@@ -72,7 +76,7 @@ cdef class ScriptCalls:
         if self.budget < 0:
             self.budget = BUDGET
             return False
-        if not _is_native(command) or keyspace.table.source is not None or read(self.database):
+        if not _is_native(command) or read(self.database):
             return False
         effects = read(self.effects) if command.writes else None
         if command.writes and not (self.may_write and (effects is None or type(effects) is Effects)):
@@ -84,7 +88,7 @@ cdef class ScriptCalls:
             if not runner.run_natively(<Effects>effects, command, request, out, 2):
                 return False
         finally:
-            keyspace.replaced = None
+            keyspace.replaced = keyspace.effects = None  # also if a record cannot be read
             runner.to_python()
         if not command.calls:
             self.tallies.used.append(command)
@@ -122,8 +126,6 @@ cdef bint _run_queued(ScriptCalls calls, list args, Buffer* out, int resp) excep
     cdef Command command = runner.placer.commands.find(&request)
     if not _is_native(command):
         return False
-    if not command.writes and runner.keyspace.is_followed and runner.keyspace.table.source is not None:
-        return False  # Python counts the uses of keys on disk
     effects = read(calls.effects) if command.writes else None
     if effects is not None and type(effects) is not Effects:
         return False
@@ -131,6 +133,23 @@ cdef bint _run_queued(ScriptCalls calls, list args, Buffer* out, int resp) excep
     runner.placer.ring.locate(request.args[request.first], request.sizes[request.first], &place)
     request.slot, runner.keyspace.now_ms = place.slot, read(runner.now_ms)
     return runner.run_natively(<Effects>effects, command, &request, out, resp)
+
+
+cdef bint _reach(ScriptCalls calls, bytes key) except -1:
+    """Add an undeclared key to those that the script has reached, if `Calls.may_touch` would surely allow it."""
+    cdef Runner runner = calls.runner
+    cdef Placer placer = runner.placer
+    cdef const uint8_t* name = key
+    if not read(calls.is_unrestricted) or name[0] == 0xFF or runner.keyspace.is_locked(name, len(key)):
+        return False
+    if len(placer.replica_sets) > 1 or placer.homes is not None:
+        return False
+    executor = runner.executor
+    if (<ReplicaSet>placer.replica_sets[0]).owner is not executor.replica_set:
+        return False
+    (<dict?>executor.found)[key] = (<dict?>executor.found_in_turn)[key] = None
+    (<set>read(calls.reached)).add(key)
+    return True
 
 
 cdef bint _place(ScriptCalls calls, Command command, Request* request) except -1:
@@ -142,7 +161,8 @@ cdef bint _place(ScriptCalls calls, Command command, Request* request) except -1
     cdef int at
     _find_keys(command, request)
     for at in range(request.first, request.last + 1):
-        if request.args[at][:request.sizes[at]] not in <set?>read(calls.reached):
+        key = request.args[at][:request.sizes[at]]
+        if key not in <set?>read(calls.reached) and not _reach(calls, key):
             return False
     for at in range(request.last, request.first - 1, -1):
         calls.runner.placer.ring.locate(request.args[at], request.sizes[at], &place)

@@ -45,6 +45,7 @@ class Undo:
         if self._outer is not None:
             self._held, self._first_held = self._outer._held, len(self._outer._held)
             return
+        store.keep_bodies()
         if on_event is not None:
             keyspace.on_event = lambda name, key: self.hold(partial(on_event, name, key))
             # Expired fields stay removed. An expired key is restored, and expires again.
@@ -66,8 +67,6 @@ class Undo:
     def keep(self, keys: Iterable[bytes]) -> None:
         """Keep the records of these keys, which are written next."""
         store = self.keyspace.store
-        if not self._replaced and not (self._outer and self._outer._replaced):
-            store.keep_bodies()
         for key in keys:
             if key not in self._replaced:
                 slot = store.slot_of(key)

@@ -72,6 +72,8 @@ class Calls:
     """The database of the running script."""
     checks_only_keys: Callable[[], bool] = lambda: False
     """Whether `may_run` allows the running script everything, and `may_touch` depends on the keys alone."""
+    is_unrestricted: bool = field(default=False, init=False)
+    """What `checks_only_keys` has said at the script's start."""
     reached: set[bytes] = field(factory=set, init=False)
     """Keys of database 0 on which that script may then run any command. The host clears it."""
     out_of_reach: bytes = b""
@@ -87,8 +89,8 @@ class Calls:
 
     def declare(self, keys: list[bytes]) -> None:
         """Begin a script with these keys. It was routed by them, so they are here."""
-        self.has_run = False
-        if keys and not self.database and max(keys) < MARK and self.checks_only_keys():
+        self.has_run, self.is_unrestricted = False, self.checks_only_keys()
+        if keys and not self.database and max(keys) < MARK and self.is_unrestricted:
             self.reached.update(keys)
 
     @contextmanager
