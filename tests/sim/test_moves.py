@@ -83,6 +83,24 @@ def ranges(cluster, at):
 # Joining
 
 
+def test_automatic_primaries_are_in_one_rack_until_a_rack_has_two_nodes():
+    cluster = with_keys("a1 b1 c1 x1 y1 z1", {"cluster.primaries": "auto"})
+
+    def primaries(at):
+        return {cluster.replicas(at, key)[0] for key in KEYS[:30]}
+
+    assert primaries("b1") == {"a1"}
+
+    join(cluster, "b2")
+    settle(cluster)
+    assert {name[0] for name in primaries("b1")} == {"a", "b", "c"}
+    assert (plan(cluster)["primaries"], values(cluster)) == ("auto", {VALUE})
+
+    change(cluster, "a1", remove="b2")
+    cluster.wait_until(lambda: primaries("b1") == {"a1"}, every_s=0.5)
+    assert values(cluster) == {VALUE}
+
+
 @pytest.mark.thorough
 def test_nodes_without_tokens_divide_their_racks_and_clients_get_no_error():
     cluster, seen = with_keys(), set()

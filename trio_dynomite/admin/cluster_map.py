@@ -27,6 +27,8 @@ if TYPE_CHECKING:
     from trio_dynomite.protocol.calls import Progress
 
 _CONFLICT = 409
+_MOVABLE = ("spread", "one rack")
+"""Not "auto": nodes of 0.4.0 could not read such a map."""
 
 
 async def show(site: Site, request: Request) -> Response:
@@ -177,7 +179,7 @@ def summary(cluster_map: ClusterMap) -> dict[str, Any]:
         ]
     return {
         "version": cluster_map.epoch,
-        "primaries": "spread" if cluster_map.spreads else "one rack",
+        "primaries": next(name for name, spreads in PRIMARIES.items() if spreads is cluster_map.spreads),
         "is_moving": cluster_map.is_moving,
         "slots_to_move": moving,
         "nodes": nodes,
@@ -196,7 +198,7 @@ _CHANGE = (
             ("rack", "likewise"),
         )
     ],
-    Field(name="primaries", meaning="where the primaries are", choices=PRIMARIES, is_needed=False),
+    Field(name="primaries", meaning="where the primaries are", choices=_MOVABLE, is_needed=False),
     *[
         Field(name=name, meaning=meaning, type="boolean", is_needed=False)
         for name, meaning in (

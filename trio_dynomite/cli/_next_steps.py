@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from importlib.util import find_spec
 from pathlib import Path
 
-from trio_dynomite.cli._presets import CACHE, Setup
+from trio_dynomite.cli._presets import CACHE, COPIES, Setup
 from trio_dynomite.cli._program import suggested
 
 
@@ -25,6 +25,7 @@ def here(setup: Setup, path: Path) -> Iterator[str]:
     yield f"  {suggested(Namespace(file=str(path)))}"
     if setup.password is not None:
         yield f"The password of clients is in {path.with_name(setup.password)}."
+    yield from _for_clients(setup)
 
 
 def on_machines(setup: Setup, path: Path) -> Iterator[str]:
@@ -62,6 +63,28 @@ def on_machines(setup: Setup, path: Path) -> Iterator[str]:
     if any(":" not in host and not host.replace(".", "").isdecimal() for host in setup.hosts):
         yield "A node listens at the address of its name. On its own machine, that name must"
         yield "not resolve to a loopback address, such as 127.0.1.1 in /etc/hosts."
+    yield from _for_clients(setup)
+
+
+def sentinels(setup: Setup) -> list[str]:
+    """Return the client ports of the first node in each rack; none if there is no other node to find."""
+    from trio_dynomite.config.addresses import is_loopback
+    from trio_dynomite.config.ports import BLOCK
+    from trio_dynomite.model import Endpoint
+
+    hosts = setup.hosts or ["127.0.0.1"] * setup.nodes
+    step = BLOCK if all(map(is_loopback, hosts)) else 0
+    addresses = [
+        str(Endpoint(host=host, port=setup.port + step * at)) for at, host in enumerate(hosts[:COPIES])
+    ]
+    return addresses if setup.nodes > 1 else []
+
+
+def _for_clients(setup: Setup) -> Iterator[str]:
+    if addresses := sentinels(setup):
+        yield '\nGive clients these addresses as Sentinels, with the master "mymaster". They then use'
+        yield "a primary, which is fastest, and find the next one if it fails (docs/clients.md):"
+        yield f"  {' '.join(addresses)}"
 
 
 def _has_bucket(setup: Setup) -> bool:

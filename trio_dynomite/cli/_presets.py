@@ -85,6 +85,8 @@ def text(setup: Setup) -> str:
         parts.append("seeds = [] # lets nodes join and leave later\n")
     if 1 < setup.nodes <= COPIES:  # across shards, a large transaction outlasts the timeouts of libraries
         parts.append('primaries = "one rack" # one node runs all scripts and transactions, which is faster\n')
+    elif setup.nodes > COPIES:  # the user may yet divide them into datacenters
+        parts.append('primaries = "auto" # "one rack" while each rack has one node, and otherwise "spread"\n')
     on_disk = _ON_DISK.format(path=_quoted(setup.data), closing=_CLOSING if setup.purpose == QUEUE else "")
     own_path = "" if setup.data == "data" else _OWN_PATH.format(path=_quoted(setup.data))
     parts.append(_IN_MEMORY.format(path=own_path) if setup.purpose == CACHE else on_disk)

@@ -48,7 +48,8 @@ HASHES = (
 )
 """Dynomite's hashes, by its names (reference: `hashkit/dyn_hashkit.h`); since 0.6.1 `hsieh` is the unsigned
 one."""
-PRIMARIES = ("spread", "one rack")
+PRIMARIES = {"spread": True, "one rack": False, "auto": None}
+"""The values of `cluster.primaries`, with their `spread` for `Ring.of`."""
 MEMORY, ROCKSDB, REDIS, MEMCACHED = "memory", "rocksdb", "redis", "memcached"
 SERVED = tuple([name for name, able in ENGINES.items() if able.is_remote])
 """Engines that are servers of their own."""
@@ -228,8 +229,8 @@ def partitioner(value: object) -> str:
 
 
 def primaries(value: object) -> str:
-    """Read where the primaries are: spread over all racks, or in the first rack that is up."""
-    return one_of(text(value), PRIMARIES)
+    """Read where the primaries are: spread over all racks, in the first live rack, or as suits the ring."""
+    return one_of(text(value), [*PRIMARIES])
 
 
 def hash_tag(value: object) -> str:

@@ -42,7 +42,7 @@ class Cluster:
     hash_tag: kinds.HashTag = "{}"
     """The two characters around the part of a key that is hashed; "" hashes whole keys."""
     primaries: kinds.Primaries = "spread"
-    """Where the primaries are: spread over all racks, or in one."""
+    """Where the primaries are: spread over all racks, in one, or in one while no rack has several nodes."""
     databases: kinds.Count = 16
     """How many numbered databases clients may SELECT; 1: only database 0."""
     seeds: kinds.Seeds | None = None
@@ -53,9 +53,9 @@ class Cluster:
     """How many nodes each `[[nodes]]` table stands for (`processes.py`)."""
 
     @property
-    def spreads(self) -> bool:
-        """Whether primaries are spread over all racks."""
-        return self.primaries == "spread"
+    def spreads(self) -> bool | None:
+        """Whether primaries are spread over all racks; None: the ring decides."""
+        return kinds.PRIMARIES[self.primaries]
 
     @property
     def may_be_planned(self) -> bool:

@@ -79,8 +79,8 @@ class Gossip:
     prober: Prober
     exchange: Exchange
     rng: "random.Random"
-    other_head: bytes = b""
-    """That of members with the other `cluster.primaries`, which a cluster map overrides."""
+    other_heads: tuple[bytes, ...] = ()
+    """Those of members with another `cluster.primaries`, which a cluster map overrides."""
     seeds: tuple[Address, ...] = ()
     """Addresses to compare with when no other member is known, and periodically."""
     on_busy: Callable[[str], None] = lambda name: None
@@ -283,8 +283,8 @@ class Gossip:
         self.counters.datagrams_in += 1
         self.counters.bytes_in += len(data)
         try:
-            is_other = self.other_head and data[: len(self.head)] == self.other_head
-            message = decode(self.other_head if is_other else self.head, data)
+            head = data[: len(self.head)]
+            message = decode(head if head in self.other_heads else self.head, data)
         except ForeignError:
             self.counters.foreign += 1
         except ProtocolError:

@@ -166,7 +166,7 @@ def _roster_settings(
     settings: Settings, name: str, partitioner: Partitioner, able: Capabilities
 ) -> RosterSettings:
     node, cluster = settings.node(name), settings.cluster
-    other = evolve(cluster, primaries=next(one for one in PRIMARIES if one != cluster.primaries))
+    others = [evolve(cluster, primaries=one) for one in PRIMARIES if one != cluster.primaries]
     rack_size = sum([one.place == node.place for one in settings.nodes]) if node.may_be_first else None
     has_tokens = node.tokens is not None or not cluster.may_be_planned
     is_divided = not has_tokens and (rack_size or 0) > 1
@@ -174,7 +174,9 @@ def _roster_settings(
     return RosterSettings(
         cluster=settings.cluster.name,
         fingerprint=fingerprint_of(settings, partitioner, able),
-        other_fingerprint=fingerprint_of(evolve(settings, cluster=other), partitioner, able),
+        other_fingerprints=tuple(
+            [fingerprint_of(evolve(settings, cluster=other), partitioner, able) for other in others]
+        ),
         has_tokens=has_tokens,
         weight=node.weight,
         rack_size=rack_size,

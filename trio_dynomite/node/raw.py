@@ -218,7 +218,8 @@ def assemble(
         Random(rng.random()),  # when gossip draws must not change what commands draw
         mono_s,
     )
-    gossip.other_head = cluster_head(roster.settings.cluster, roster.settings.other_fingerprint)
+    others = roster.settings.other_fingerprints
+    gossip.other_heads = tuple([cluster_head(roster.settings.cluster, other) for other in others])
     coordinator.cluster.detector.gossip_view = view = GossipView(
         roster, coordinator.cluster.identity, coordinator.cluster.members.table.known, gossip
     )

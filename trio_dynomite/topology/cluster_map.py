@@ -70,8 +70,8 @@ class ClusterMap(msgspec.Struct, array_like=True, frozen=True):
     """When the first epoch was made, in milliseconds."""
     epoch: int
     """0: the ring that tokens give, which is not stored."""
-    spreads: bool
-    """Whether primaries are spread over all racks."""
+    spreads: bool | None
+    """As in `Ring.of`. Only clusters with `primaries = "auto"` have None, which 0.4.0 cannot read."""
     shares: tuple[Share, ...]
     """In the order of their names."""
     incomplete: tuple[Place, ...] = ()
@@ -93,7 +93,7 @@ class ClusterMap(msgspec.Struct, array_like=True, frozen=True):
         return self.ring_size or SLOT_COUNT
 
     @classmethod
-    def of(cls, nodes: Iterable[Node], origin: int, *, spreads: bool) -> ClusterMap:
+    def of(cls, nodes: Iterable[Node], origin: int, *, spreads: bool | None) -> ClusterMap:
         """Describe the ring of these nodes."""
         shares = [
             Share(node.name, node.place, 1, node.tokens, node.tokens, node.tokens)

@@ -44,7 +44,7 @@ def renamed_places(shares: Collection[Share], nodes: Iterable[Node]) -> dict[Pla
     return places
 
 
-def with_list(cluster_map: ClusterMap, nodes: Collection[Node], *, spreads: bool) -> ClusterMap:
+def with_list(cluster_map: ClusterMap, nodes: Collection[Node], *, spreads: bool | None) -> ClusterMap:
     """Aim at the ring of a list. The nodes that it lacks leave."""
     places = renamed_places(cluster_map.shares, nodes)
     shares = {

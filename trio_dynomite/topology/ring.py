@@ -81,9 +81,17 @@ class Ring:
 
     @classmethod
     def of(
-        cls, nodes: Iterable[Node], partitioner: Partitioner, generation: int = 0, *, spread: bool = True
+        cls,
+        nodes: Iterable[Node],
+        partitioner: Partitioner,
+        generation: int = 0,
+        *,
+        spread: bool | None = True,
     ) -> "Ring":
         """Make the ring of these nodes, in any order; without `spread`, one rack has all primaries.
+
+        If it is None, they are spread once any rack has several owners. Until then, all keys have one primary
+        in each datacenter, and work together at no extra cost.
 
         A node without tokens is a member that owns nothing. Raises ValueError if two nodes have the same
         name, if a token is not on the ring or appears twice in a rack, or if no node has a token.
@@ -147,7 +155,7 @@ def _by_name(nodes: Iterable[Node]) -> dict[str, Node]:
     return by_name
 
 
-def _rings(nodes: Iterable[Node], ring_size: int, spread: bool) -> dict[str, DatacenterRing]:
+def _rings(nodes: Iterable[Node], ring_size: int, spread: bool | None) -> dict[str, DatacenterRing]:
     """Return the ring of each datacenter that owns anything, by name."""
     tokens: dict[str, dict[str, dict[str, tuple[int, ...]]]] = {}
     for node in nodes:
@@ -156,6 +164,8 @@ def _rings(nodes: Iterable[Node], ring_size: int, spread: bool) -> dict[str, Dat
             tokens.setdefault(node.datacenter, {}).setdefault(node.rack, {})[node.name] = node.tokens
     if not tokens:
         raise ValueError("no node has a token, so nobody would own any key; give at least one node a token")
+    if spread is None:
+        spread = any(len(owners) > 1 for racks in tokens.values() for owners in racks.values())
     return {
         datacenter: DatacenterRing.of(
             [Rack.of(rack, racks[rack]) for rack in sorted(racks)], ring_size, spread=spread

@@ -30,8 +30,10 @@ def init(typed: Typed, *words: str) -> str:
 
 
 @pytest.mark.parametrize("purpose", ["cache", "queue", "database"])
-@pytest.mark.parametrize(("nodes", "spreads"), [("3", False), ("6", True)])
-def test_racks_of_one_node_are_one_shard(typed: Typed, purpose: str, nodes: str, spreads: bool) -> None:
+@pytest.mark.parametrize(("nodes", "spreads"), [("3", False), ("6", None)])
+def test_racks_of_one_node_are_one_shard(
+    typed: Typed, purpose: str, nodes: str, spreads: bool | None
+) -> None:
     init(typed, "--for", purpose, "--nodes", nodes)
 
     assert load("cluster.toml", {}).cluster.spreads == spreads
@@ -61,6 +63,27 @@ def test_init_for_cache_configures_eviction_and_warns_of_data_loss(typed: Typed)
     assert durability_warning(settings) is None
     assert "Everything, when all nodes stop" in said
     assert "rocksdb" not in said
+
+
+@pytest.mark.parametrize(
+    ("words", "addresses"),
+    [
+        ("--port 7300", ["127.0.0.1:7300", "127.0.0.1:7310", "127.0.0.1:7320"]),
+        ("--hosts db1,fd00::2,db3,db4", ["db1:7100", "[fd00::2]:7100", "db3:7100"]),
+        ("--nodes 1", []),
+    ],
+)
+def test_init_prints_the_sentinel_addresses_of_one_node_in_each_rack(
+    typed: Typed, words: str, addresses: list[str]
+) -> None:
+    said = init(typed, "--for", "queue", *words.split())
+
+    assert ('the master "mymaster"' in said) == bool(addresses)
+    assert " ".join(addresses) in said
+    assert (
+        json.loads(init(typed, "--for", "queue", *words.split(), "--json", "b.toml"))["sentinels"]
+        == addresses
+    )
 
 
 def test_init_with_hosts_writes_secrets_and_prints_the_next_steps(typed: Typed) -> None:
@@ -103,7 +126,7 @@ def test_init_spreads_any_number_of_hosts_over_up_to_three_racks(
     settings = load("cluster.toml", {})
     assert "".join([node.rack[-1] for node in settings.nodes]) == racks
     assert [caution in one for one in cautions] == [True] * bool(caution)
-    assert settings.cluster.spreads == (len(racks) not in (2, 3))
+    assert settings.cluster.primaries == {1: "spread", 2: "one rack", 3: "one rack"}.get(len(racks), "auto")
     assert (settings.cluster.seeds is None) == (len(racks) == 1)
 
 

@@ -15,8 +15,8 @@ class RosterSettings:
     cluster: str
     fingerprint: str
     """Describes the partitioner; it must be the same on all nodes."""
-    other_fingerprint: str = ""
-    """The same with the other value of `cluster.primaries`, which a cluster map overrides."""
+    other_fingerprints: tuple[str, ...] = ()
+    """The same with the other values of `cluster.primaries`, which a cluster map overrides."""
     request_s: float
     heartbeat_s: float
     down_after_s: float
@@ -30,9 +30,9 @@ class RosterSettings:
     clock_drift_max_ms: int
     peer_output_max: int
     """With more unacknowledged bytes besides the longest frame, the link is closed."""
-    spreads: bool
-    """Whether primaries are spread over all racks."""
-    spreads_in_file: bool = True
+    spreads: bool | None
+    """Whether primaries are spread over all racks, as in `Ring.of`."""
+    spreads_in_file: bool | None = True
     """The same by `cluster.primaries`, which a cluster map overrides."""
     has_tokens: bool = True
     """This node has configured tokens, or those that Dynomite's partitioners give it."""

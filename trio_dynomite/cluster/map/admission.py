@@ -67,7 +67,7 @@ class Admission:
         if cluster != settings.cluster:
             return f"you are of cluster {cluster!r}, this node of {settings.cluster!r}"
         is_planned = (
-            self.table.known_map.cluster_map is not None and fingerprint == settings.other_fingerprint
+            self.table.known_map.cluster_map is not None and fingerprint in settings.other_fingerprints
         )
         if fingerprint != settings.fingerprint and not is_planned:
             return (
