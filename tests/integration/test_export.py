@@ -15,6 +15,8 @@ from tests.integration.forking import run
 from tests.integration.moving import HOUR_MS, Contents, command, contents, differences, plain, serving
 from tests.needs import need
 from tests.servers import REDIS, REDIS_8, VALKEY, HoldPorts
+from trio_dynomite.cli.launch import command_line
+from trio_dynomite.commands.dump.export import Export
 from trio_dynomite.testing.local import HOST, LocalCluster
 
 pytestmark = pytest.mark.integration
@@ -102,3 +104,21 @@ def test_a_failed_export_leaves_files_as_they_were(cluster: LocalCluster, tmp_pa
         done = run("export", tmp_path / name, f"{HOST}:{cluster['node1'].shard_port}")
         assert (done.returncode, why in done.stderr) == (2, True), done.stderr
     assert {path.name: path.read_bytes() for path in tmp_path.iterdir()} == files
+
+
+def test_export_fails_if_the_cluster_restarts_without_its_data(tmp_path: Path, monkeypatch) -> None:
+    with PatientCluster({"dc1": [1]}) as cluster:
+        node, written = cluster["node1"], Export._written
+        node.command("MSET", *range(2000))
+
+        def restart_at_first_keys(export: Export, *pieces: bytes) -> bytes:
+            if export.keys and node.command("DBSIZE"):
+                node.kill()
+                node.start()
+                node.wait_ready()
+            return written(export, *pieces)
+
+        monkeypatch.setattr(Export, "_written", restart_at_first_keys)
+
+        assert command_line.run(["export", str(tmp_path / "all.rdb"), f"{HOST}:{node.port}"]) == 2
+        assert not [*tmp_path.iterdir()]

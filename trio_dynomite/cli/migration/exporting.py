@@ -104,13 +104,18 @@ async def _read(export: Export, server: Server, file: IO[bytes]) -> None:
     await server.inspect()
     if not server.is_dynomite:
         raise MigrationError(f"{server.name} is no node of trio-dynomite: use redis-cli --rdb")
-    steps = export.steps()
+    steps, first = export.steps(), server.facts
     replies: list[Any] | None = None
     while True:
         try:
             step = steps.send(replies)
         except StopIteration:
-            return
+            break
         replies = await server.read(*step.requests, database=step.database) if isinstance(step, Ask) else None
         if isinstance(step, bytes):
             file.write(step)
+    await server.inspect()
+    if not any([first.get(name) == server.facts.get(name) != "" for name in ("cluster_id", "data_id")]):
+        raise MigrationError(
+            f"{server.name} has restarted without its data, so the file would lack keys. It was not written"
+        )
