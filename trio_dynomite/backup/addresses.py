@@ -32,6 +32,20 @@ def absolute(address: str) -> str:
     return address.rstrip("/") if "://" in address else os.path.abspath(address)
 
 
+def of_file(address: str, file: str) -> str:
+    """Return a file's destination, for a command that may run in another directory than the nodes.
+
+    Nodes usually run here or beside their file. Raises BackupError if both places have that directory."""
+    if "://" in address or os.path.isabs(address):
+        return address
+    here, beside = os.path.abspath(address), os.path.abspath(os.path.join(os.path.dirname(file), address))
+    if not os.path.isdir(beside):
+        return here
+    if os.path.isdir(here) and not os.path.samefile(here, beside):
+        raise BackupError(f"backup.destination may mean {here} or {beside}: choose one with --from")
+    return beside
+
+
 def split(address: str) -> tuple[str, str]:
     """Return the destination in an address, and the name of the backup at its end, or ""."""
     folder, _, last = address.rstrip("/").rpartition("/")

@@ -120,11 +120,13 @@ def show(options: Namespace) -> int:
 
 
 def _destination(options: Namespace) -> str:
+    from trio_dynomite.backup.addresses import of_file
+
     has_file = options.at is None or os.path.exists(options.file)
     found = settings(options.file).backup.destination if has_file else configured(cluster(options)[1])
     if found is None:
         raise RefusedError("there is no destination: give it with --from, or set backup.destination", MISUSE)
-    return found
+    return of_file(found, options.file) if has_file else found
 
 
 def _rows(options: Namespace, address: str) -> list[Document]:
@@ -136,6 +138,8 @@ def _rows(options: Namespace, address: str) -> list[Document]:
     found = catalog.catalog(destination := opened(address, say_waiting))
     if name or (not found and (options.verify or options.to)):
         found = {name: catalog.chosen(found, name, str(destination))}
+    if not found:
+        sys.stderr.write(words.clean(f"There is no backup in {destination}.") + "\n")
     chunks = {at: one for its in found.values() if not isinstance(its, str) for at, one in its.chunks.items()}
     faults, done, total = dict[str, str](), 0, sum([chunk.size for chunk in chunks.values()])
     with Progress("Interrupted.") as progress:

@@ -7,7 +7,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from trio_dynomite.backup import catalog, manifest
-from trio_dynomite.backup.addresses import split
+from trio_dynomite.backup.addresses import of_file, split
 from trio_dynomite.backup.destination import Listed
 from trio_dynomite.backup.manifest import Chunk, Manifest, Part
 from trio_dynomite.backup.retention import needless
@@ -174,3 +174,19 @@ def test_a_new_leader_keeps_its_failure_when_it_finds_an_earlier_backup():
     assert schedule.failure == "why"
     schedule.is_due(150, 221)
     assert not schedule.failure
+
+
+def test_relative_destination_is_found_here_or_beside_the_file(tmp_path, monkeypatch) -> None:
+    here, beside, file = tmp_path / "here/backups", tmp_path / "backups", str(tmp_path / "cluster.toml")
+    here.parent.mkdir()
+    monkeypatch.chdir(here.parent)
+    assert of_file("backups", file) == str(here)
+
+    beside.mkdir()
+    assert of_file("backups", file) == str(beside)
+    assert of_file("s3://bucket/backups", file) == "s3://bucket/backups"
+
+    here.mkdir()
+    assert of_file("backups", "cluster.toml") == str(here)
+    with pytest.raises(BackupError, match="choose one with --from"):
+        of_file("backups", file)

@@ -28,7 +28,7 @@ from msgspec.structs import replace
 
 from trio_dynomite.admin import words
 from trio_dynomite.backup import catalog
-from trio_dynomite.backup.addresses import opened, split
+from trio_dynomite.backup.addresses import of_file, opened, split
 from trio_dynomite.backup.destination import Destination
 from trio_dynomite.backup.manifest import SUFFIX, Manifest, Part
 from trio_dynomite.backup.uploading import in_thread
@@ -143,7 +143,7 @@ class _Restore:
         )
         if found is None:
             raise MigrationError("there is no source: give it with --from, or set backup.destination")
-        return found
+        return of_file(found, file)
 
     async def _restore(self, copy: Copy, source: Destination, name: str, folder: Path) -> Outcome:
         cluster, found = copy.target, await in_thread(catalog.catalog, source)
