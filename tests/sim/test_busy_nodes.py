@@ -137,3 +137,14 @@ def test_a_large_transaction_gives_the_same_replies_and_replicas_with_the_native
 
     assert found[0] == found[1]
     assert found[0][1] == [["18", 7, 0, 2]] * 3
+
+
+def test_a_pause_that_is_shorter_than_down_after_replaces_no_link() -> None:
+    """After it, a node may read the answers to its pings before the pings of its peers."""
+    cluster = started()
+    cluster.delay("a1 b1 c1", "a1 b1 c1", 0.05)
+    for node in ["a1", "b1"] * 10:
+        cluster.keep_busy(node, 0.65)
+        cluster.wait(1.57)
+
+    assert [line for line in cluster.log if "peer." in line] == []

@@ -153,7 +153,7 @@ class Outgoing:
         dialer.leases.renew(peer, asked_s)
         dialer.heartbeats.hear(peer, peer.run, pong, pong.accepts, asked_s=asked_s)
         if self.link.is_open:
-            dialer.tunnels.offer(peer, self.link)
+            dialer.tunnels.offer(peer, self.link, asked_s)
 
     def _on_end(self, end: Refuse | Goodbye) -> None:
         if isinstance(end, Refuse):

@@ -109,9 +109,11 @@ class Tunnels:
 
     # In the middle, and at the peer
 
-    def offer(self, peer: Peer, link: Link) -> None:
-        """Offer a tunnel to a peer that has just answered a ping, if its own pings do not arrive."""
-        silent_s = self.roster.turn.mono_s - max(peer.granted_s, peer.since_s, peer.busy_s)
+    def offer(self, peer: Peer, link: Link, asked_s: float) -> None:
+        """Offer a tunnel to a peer that has answered the ping of `asked_s`, if its own pings do not arrive.
+
+        Later silence proves nothing: this node may have been busy since, with those pings still unread."""
+        silent_s = asked_s - max(peer.granted_s, peer.since_s, peer.busy_s)
         if silent_s > self.roster.settings.lease_s and peer.flags & Ability.TUNNELS and not link.via:
             pipe = self._dial(link, peer.name, self.roster.node.name)
             pipe.send, pipe.handler = link.write_when_stored, self.accept(pipe, peer.name)
