@@ -125,9 +125,9 @@ class Fetcher:
             self._has_found = self._has_found or self.is_finding()
 
     def makes_progress(self) -> bool:
-        """Whether very many keys are read for one request or frame, and some came since the last call."""
+        """Whether ranges are read, or very many keys, of which some came since the last call."""
         before, self._fetched_before = self._fetched_before, self.fetched
-        return (len(self.wanted) >= self.disk.tuning.many and self.fetched > before) or bool(self.disk.kept)
+        return self.ranges.is_at_work or (len(self.wanted) >= self.disk.tuning.many and self.fetched > before)
 
     def when_read(self, ranges: Iterable[Range | None], then: Callable[[], None]) -> bool:
         """As in `Ranges`."""

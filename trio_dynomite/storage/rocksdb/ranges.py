@@ -38,6 +38,11 @@ class Ranges:
     disk: Disk
     _queue: deque[tuple[Steps, Callable[[], None]]] = field(factory=deque)
 
+    @property
+    def is_at_work(self) -> bool:
+        """Whether a user waits, or has what was kept for it. A stalled disk would stop the turn itself."""
+        return bool(self._queue or self.disk.kept)
+
     def when_read(self, ranges: Iterable[Range | None], then: Callable[[], None], pace: Pace) -> bool:
         """Whether these ranges were read, and the turn may use them. If not, `then` is called later."""
         steps = self.disk.read_ahead(ranges, self.disk.tuning.cache // _AT_A_TIME)

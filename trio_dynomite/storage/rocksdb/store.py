@@ -159,7 +159,7 @@ class RocksStore(Store):
     @property
     def is_slow(self) -> bool:
         """As in `Store`."""
-        return self.is_congested or bool(self.disk.kept)
+        return self.is_congested or self.fetcher.ranges.is_at_work
 
     def _used(self, names: list[bytes], uses: Uses) -> Used:
         """Return the uses of large bodies, once the records are here."""

@@ -28,10 +28,10 @@ def store_of(simulation: Simulation, name: str = HOME) -> RocksStore:
     return store
 
 
-def sent(simulation: Simulation, *requests: str, level: Level = Level.DC_ONE) -> list[Any]:
+def sent(simulation: Simulation, *requests: str, level: Level = Level.DC_ONE, at: str = HOME) -> list[Any]:
     """The list that gets the replies to one pipeline."""
     replies: list[Any] = []
-    connection = Connection.open(simulation.nodes[HOME], level)
+    connection = Connection.open(simulation.nodes[at], level)
     connection.send([request.encode().split() for request in requests], [replies.append] * len(requests))
     return replies
 

@@ -56,6 +56,26 @@ def test_key_listing_reads_ahead_while_other_clients_are_served(
     assert unread == []
 
 
+@pytest.mark.parametrize("has_core", [True], indirect=True)
+def test_a_forwarded_request_that_is_read_ahead_for_long_ends_no_link(
+    has_core: bool, unread: list[bytes], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    simulation = a_cluster([1, 1, 1], has_core)
+    fill_large(simulation)
+    primary = simulation.nodes["d1r2n1"].coordinator.table.of_key(b"{t}z").primary
+    link = primary.link
+    monkeypatch.setattr(slow_disk, "_TURN_S", 0.1)
+    monkeypatch.setattr("trio_dynomite.storage.rocksdb.disk.BLOCK_BYTES", 1)
+
+    replies = sent(simulation, "ZREMRANGEBYSCORE {t}z 0 39", level=Level.DC_QUORUM, at="d1r2n1")
+    simulation.run_for(2 * simulation.settings.timeouts.down_after)
+    assert replies == []
+    simulation.run_for(60)
+
+    assert replies == [40]
+    assert primary.link is link
+
+
 ON_RANGES: dict[str, Any] = {
     "HGETALL {t}h": 400,
     "HSCAN {t}h2 140000000000000 COUNT 5 NOVALUES": 2,
