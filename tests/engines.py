@@ -11,6 +11,7 @@ from trio_dynomite.data.record import COUNTS, has_body
 from trio_dynomite.storage.memory import MemoryStore
 from trio_dynomite.storage.rocksdb.containers import BODIES, DiskContainers
 from trio_dynomite.storage.rocksdb.opening import Tuning
+from trio_dynomite.storage.rocksdb.segments import segments_of
 from trio_dynomite.storage.rocksdb.store import RocksStore, open_store
 from trio_dynomite.storage.store import Store
 
@@ -55,6 +56,7 @@ def litter(store: Store) -> list[bytes]:
     store.commit()
     records = [record for slot in store.records if len(slot) for record in slot.values()]
     found = [record[COUNTS].containers for record in records if has_body(record)]
+    found += [stored.containers for stored in map(segments_of, records) if stored is not None]
     all_containers = {containers.prefix for containers in found if isinstance(containers, DiskContainers)}
     return [
         key for key, _ in store.disk.area(BODIES).walk() if key[: len(BODIES) + 2 + 6] not in all_containers

@@ -1,31 +1,44 @@
-"""The core changes long strings in place, with the same results as Python, here and at a replica."""
+"""A change or read of a part of a long string copies only that part, with the same results in every store."""
 
 import tracemalloc
+from functools import partial
 from random import Random
 
 import pytest
 
-from tests.engines import MakeStore, rocks_store
+from tests.engines import MakeStore, litter, rocks_store
 from trio_dynomite.commands.table import lookup
+from trio_dynomite.data.long_string import LONG
 from trio_dynomite.data.stamp import HybridClock
-from trio_dynomite.native import why_missing
 from trio_dynomite.protocol.frames import encode_body
 from trio_dynomite.storage.keyspace import StoreKeyspace
-from trio_dynomite.storage.memory import MemoryStore, NativeStore
+from trio_dynomite.storage.memory import MemoryStore, memory_store
 from trio_dynomite.storage.native_keyspace import keyspace_class
 from trio_dynomite.storage.store import Store
+from trio_dynomite.storage.undo import Undo
 
-pytestmark = [
-    pytest.mark.skipif(why_missing() is not None, reason=f"no native core: {why_missing()}"),
-    pytest.mark.usefixtures("few_slots"),
-]
+pytestmark = pytest.mark.usefixtures("few_slots")
+STORES = {
+    "memory": memory_store,
+    "memory in Python": MemoryStore,
+    "rocksdb": rocks_store,
+    "rocksdb in Python": partial(rocks_store, has_core=False),
+}
 NOW_MS, NODE = 1_000_000, 7
 REQUESTS = [
     "SETBIT k # 1", "SETBIT k # 0", "GETBIT k #", "SETRANGE k # piece", "APPEND k suffix", "STRLEN k",
     "GETRANGE k # #", "GETRANGE k -# -1", "BITCOUNT k # # BIT", "BITPOS k 1 #", "BITPOS k 0 # #",
     "BITFIELD k INCRBY u13 # 77 GET i7 # SET i64 # -3 GET u8 #", "BITFIELD_RO k GET u20 #",
-    "BITFIELD k" + " SET u1 # 1" * 40, "PEXPIRE k 9#", "PERSIST k", "COPY k j REPLACE",
+    "BITFIELD k" + " SET u1 # 1" * 40, "PEXPIRE k 9#", "PERSIST k", "COPY k j REPLACE", "GET k",
+    "APPEND j suffix", "BITOP NOT k k", "SETRANGE k # " + "long" * 3000,
 ]  # fmt: skip
+
+
+class WholeStrings(MemoryStore):
+    """Keeps all strings as bytes."""
+
+    def put(self, slot: int, key: bytes, stamp: int, value: bytes | None, expires_ms: int) -> None:
+        super().put(slot, key, stamp, None if value is None else bytes(value), expires_ms)
 
 
 def keyspace_of(store: Store) -> StoreKeyspace:
@@ -45,36 +58,82 @@ def send(ks: StoreKeyspace, replica: Store) -> None:
     ks.effects.clear()
 
 
-@pytest.mark.parametrize("make", [NativeStore, rocks_store])
-@pytest.mark.parametrize("seed", range(3))
-def test_every_store_ends_with_the_same_string(make: MakeStore, seed: int) -> None:
-    rng, stores = Random(seed), [maker(lambda key: 0) for maker in (MemoryStore, make, make)]
-    python, native = map(keyspace_of, stores[:2])
-    for step in range(200):
-        request = "DEL k" if step % 70 == 69 else rng.choice(REQUESTS)
-        while "#" in request:
-            request = request.replace("#", str(rng.randrange(1, 300 * (step % 70 + 1))), 1)
+def drawn(rng: Random, most: int) -> str:
+    request = rng.choice(REQUESTS)
+    while "#" in request:
+        request = request.replace("#", str(rng.randrange(1, most)), 1)
+    return request
 
-        assert run(native, request) == run(python, request), request
-        assert native.effects == python.effects, request
+
+@pytest.mark.parametrize("name", STORES)
+@pytest.mark.parametrize("seed", range(2))
+def test_every_store_ends_with_the_same_string(name: str, seed: int) -> None:
+    rng, stores = Random(seed), [make(lambda key: 0) for make in (MemoryStore, STORES[name], STORES[name])]
+    python, other = map(keyspace_of, stores[:2])
+    whole = keyspace_of(WholeStrings(lambda key: 0))
+    for step in range(200):
+        request = "DEL k" if step % 70 == 69 else drawn(rng, LONG // 16 * (step % 70 + 1))
+
+        assert run(other, request) == run(python, request) == run(whole, request), request
+        assert other.effects == python.effects, request
         python.effects.clear()
-        send(native, stores[2])
+        send(other, stores[2])
         for store in stores:
-            store.commit()
+            if rng.random() < 0.5:
+                store.commit()
             assert store.get(0, b"k") == stores[0].get(0, b"k")
             assert store.slot_digests([0]) == stores[0].slot_digests([0])
+        assert other.get(b"k") == whole.get(b"k")
+    assert litter(stores[1]) == litter(stores[2]) == []
 
 
-def test_a_part_of_a_long_string_is_read_and_written_without_a_copy() -> None:
-    ks, replica = keyspace_of(NativeStore(lambda key: 0)), NativeStore(lambda key: 0)
-    run(ks, "SETBIT k 80000000 1")
-    send(ks, replica)
+@pytest.mark.parametrize("name", STORES)
+@pytest.mark.parametrize("seed", range(2))
+def test_an_undo_brings_the_former_string_back(name: str, seed: int) -> None:
+    rng, ks = Random(seed), keyspace_of(STORES[name](lambda key: 0))
+    run(ks, f"SETRANGE k {4 * LONG} end")
+    for _ in range(30):
+        run(ks, drawn(rng, 5 * LONG))
+        if rng.random() < 0.7:
+            ks.store.commit()
+        before = ks.get(b"k"), ks.expires_ms(b"k"), ks.store.slot_digests([0])
+        undo = Undo(ks)
+        undo.keep([b"k", b"j"])
+        for _ in range(4):
+            run(ks, rng.choice(["DEL k", "SET k short", *[drawn(rng, 6 * LONG)] * 6]))
+            if rng.random() < 0.5:
+                ks.store.scan(0)  # which writes the headers on a disk
+
+        undo.roll_back()
+
+        for _ in range(2):
+            assert (ks.get(b"k"), ks.expires_ms(b"k"), ks.store.slot_digests([0])) == before
+            ks.store.commit()
+    assert litter(ks.store) == []
+
+
+@pytest.mark.parametrize("name", STORES)
+def test_a_part_of_a_long_string_is_read_and_written_without_a_copy(name: str) -> None:
+    make: MakeStore = STORES[name]
+    ks, replica = keyspace_of(make(lambda key: 0)), make(lambda key: 0)
+
+    def turn(*requests: str) -> None:
+        undo = Undo(ks)
+        undo.keep([b"k"])
+        for request in requests:
+            run(ks, request)
+        undo.commit()
+        send(ks, replica)
+        for store in (ks.store, replica):
+            store.digest_of([b"k"])
+            store.commit()
+
+    turn("SETBIT k 32000000 1", "SETBIT k 0 1", "PEXPIRE k 5000")
+    spread = "".join([f" SET u1 {at * 700_001} 1" for at in range(40)])
     tracemalloc.start()
     try:
-        for request in ("SETBIT k 9 1", "GETBIT k 9", "SETRANGE k 99 x", "GETRANGE k 5 9", "BITCOUNT k 0 9"):
-            run(ks, request)
-        run(ks, "BITFIELD k SET u1 3 1 SET u1 70000000 1")
-        send(ks, replica)
+        turn("SETBIT k 9 1", "GETBIT k 9", "SETRANGE k 99 x", "GETRANGE k 5 9", "BITCOUNT k 0 9", "STRLEN k")
+        turn(f"BITFIELD k{spread}", "PEXPIRE k 9000", "PTTL k", "SETBIT k 32000001 1")
         assert tracemalloc.get_traced_memory()[1] < 1 << 20
     finally:
         tracemalloc.stop()

@@ -37,6 +37,7 @@ from trio_dynomite.data import elements
 from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.containers import MEMORY, Containers
 from trio_dynomite.data.digests import mixed
+from trio_dynomite.data.long_string import LONG, LongString, divided, joined
 from trio_dynomite.data.merge import merge, pack_body, unpack_body
 from trio_dynomite.data.record import (
     COUNTS,
@@ -112,10 +113,13 @@ def apply(
     expires_ms: int,
     horizon: int = 0,
     containers: Containers = MEMORY,
+    *,
+    may_divide: bool = True,
 ) -> Record | None:
     """Return `record` after an effect; the same object if nothing changed; None for a gap.
 
-    An unknown element counts as absent at the `horizon`. A body is changed in place.
+    An unknown element counts as absent at the `horizon`. A body is changed in place. `may_divide` is as in
+    `patched`.
     """
     if kind == PUT:
         return _changed(record, written(stamp, payload, expires_ms))
@@ -126,7 +130,7 @@ def apply(
     if kind == COUNT:
         return _apply_count(record, payload)
     if kind == PATCH:
-        return _apply_patch(record, stamp, payload, expires_ms)
+        return _apply_patch(record, stamp, payload, expires_ms, may_divide)
     if kind == RECORD:
         return _changed(record, unpack_record(payload))
     if kind == WHOLE:
@@ -185,7 +189,9 @@ def counted(record: Record, origin: int, sequence: int, total: int) -> Record:
     return (record[STAMP], value, record[EXPIRY], record[EXPIRES], counts)
 
 
-def _apply_patch(record: Record, stamp: int, payload: Any, expires_ms: int) -> Record | None:
+def _apply_patch(
+    record: Record, stamp: int, payload: Any, expires_ms: int, may_divide: bool
+) -> Record | None:
     if record[STAMP] >= stamp:
         return record
     value, body = record[VALUE], record[COUNTS]
@@ -194,7 +200,8 @@ def _apply_patch(record: Record, stamp: int, payload: Any, expires_ms: int) -> R
     if type(value) is not str:
         if body is not None:
             return None
-        return _still_dated(record, written(stamp, patched(value, payload[1:]), expires_ms))
+        value = patched(value, payload[1:], may_divide=may_divide)
+        return _still_dated(record, written(stamp, value, expires_ms))
     if body.made:
         return None
     body.apply(payload[1:])
@@ -208,15 +215,22 @@ def _still_dated(before: Record, after: Record) -> Record:
     return (after[STAMP], after[VALUE], before[EXPIRY], before[EXPIRES], after[COUNTS])
 
 
-def patched(value: bytes, operation: Any) -> bytes:
-    """`value` after a patch's operation: `append suffix` or `setrange offset piece`."""
+def patched(value: bytes | LongString, operation: Any, *, may_divide: bool) -> bytes | LongString:
+    """`value` after a patch's operation: `append suffix` or `setrange offset piece`.
+
+    A long one is divided into segments, unless storage takes it only as a whole."""
     if operation[0] == b"append":
-        return value + bytes(operation[1])
-    if operation[0] == b"setrange":
+        offset, piece = len(value), operation[1]
+    elif operation[0] == b"setrange":
         offset, piece = operation[1], operation[2]
-        old = memoryview(value)
-        return b"".join([old[:offset], bytes(max(0, offset - len(old))), piece, old[offset + len(piece) :]])
-    raise ProtocolError(f"patch of unknown operation {operation[0]!r}; is the peer newer?")
+    else:
+        raise ProtocolError(f"patch of unknown operation {operation[0]!r}; is the peer newer?")
+    if isinstance(value, LongString):
+        return value.with_piece(offset, piece)
+    if may_divide and len(value) > LONG:
+        return divided(value).with_piece(offset, piece)
+    old = memoryview(value)
+    return b"".join([old[:offset], bytes(max(0, offset - len(old))), piece, old[offset + len(piece) :]])
 
 
 def pack_record(record: Record, only: Iterable[bytes] | None = None) -> list[Any]:
@@ -229,7 +243,7 @@ def pack_record(record: Record, only: Iterable[bytes] | None = None) -> list[Any
         packed = pack(extra)
     elif extra is not None:
         packed = pack_body(extra) if only is None or not isinstance(extra, Cells) else extra.pack(only)
-    return [pack(stamp), value, pack(expiry) if expiry else b"", expires_ms, packed]
+    return [pack(stamp), joined(value), pack(expiry) if expiry else b"", expires_ms, packed]
 
 
 def unpack_record(packed: Any) -> Record:

@@ -17,6 +17,7 @@ first kind lost its body, the last place holds the timestamp `made` of that body
 
 * Writing a string replaces it completely, so the cell's timestamp is also the record's reset: everything
   older is dead. A value of None is a tombstone, or what is left of an expired record.
+* The value of a long string that was patched may be a `long_string.LongString`. `text` returns its bytes.
 * `expires_ms` is the expiry time, 0 if there is none. `expiry_stamp` says when it was set, and is 0 or at
   least `stamp`.
 * `counts` is None or a tuple of (origin, sequence, total), sorted by origin. The totals add to the value
@@ -38,6 +39,7 @@ from typing import Any, Final, TypeAlias
 
 import xxhash
 
+from trio_dynomite.data.long_string import joined
 from trio_dynomite.data.stamp import NODE_BITS, NODE_MASK, is_horizon, pack
 from trio_dynomite.errors import CommandError
 
@@ -208,18 +210,18 @@ def is_live(record: Record, now_ms: int) -> bool:
 def total(record: Record) -> int:
     """Return the number that a counted record represents."""
     counts = record[COUNTS] or ()
-    return int(int(record[VALUE] or 0) + sum([count[2] for count in counts if count[0] != FLAGS_ORIGIN]))
+    base = int(joined(record[VALUE]) or 0)
+    return int(base + sum([count[2] for count in counts if count[0] != FLAGS_ORIGIN]))
 
 
 def text(record: Record) -> bytes:
     """Return the string of a live record. Raises CommandError if it has another type."""
     counts = record[COUNTS]
     if counts is None:
-        value: bytes = record[VALUE]
-        return value
+        return joined(record[VALUE])
     if type(counts) is not tuple:
         raise CommandError(WRONG_TYPE)
-    return b"%d" % total(record) if is_counted(counts) else record[VALUE]
+    return b"%d" % total(record) if is_counted(counts) else joined(record[VALUE])
 
 
 def kind(record: Record) -> str:

@@ -317,7 +317,8 @@ cdef int append(Keyspace ks, int slot, Request* request, Buffer* out, int resp) 
         size += entry.value_size
         if entry.form & IS_COUNTED or size > ks.string_max:
             return 0
-    ks.patch(slot, request.args[1], request.sizes[1], entry, request.args[2], request.sizes[2])
+    if not ks.patch(slot, request.args[1], request.sizes[1], entry, request.args[2], request.sizes[2]):
+        return 0
     _event(ks, STRING, "append", request)
     add_integer(out, <int64_t>size)
     return 1

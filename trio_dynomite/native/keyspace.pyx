@@ -18,6 +18,7 @@ from trio_dynomite.data.effect import PATCH as _PATCH
 from trio_dynomite.data.effect import PUT as _PUT
 from trio_dynomite.data.record import digest as digest_of_record
 from trio_dynomite.data.containers import is_on_disk
+from trio_dynomite.data.long_string import LONG as _LONG
 
 from trio_dynomite.native.buffers cimport (
     Buffer, Packed, pack_array, pack_bytes, pack_signed, pack_stamp, read_array, read_bytes, read_none,
@@ -42,6 +43,7 @@ cdef extern from *:
     bint multiply_overflows "__builtin_mul_overflow"(int64_t a, int64_t b, int64_t* product) noexcept nogil
 
 cdef int COUNT = _COUNT, EXPIRE = _EXPIRE, FLUSH = _FLUSH, PATCH = _PATCH, PUT = _PUT
+cdef size_t LONG = _LONG
 cdef object _decode = msgspec.msgpack.Decoder().decode
 
 
@@ -115,6 +117,11 @@ cdef bint _has_value(Table table, Entry* entry) except -1:
 cdef bint is_plain(Entry* entry) noexcept nogil:
     """Whether a record has a string without counts or client flags."""
     return entry != NULL and entry.form & (HAS_VALUE | IS_COUNTED | IS_OBJECT) == HAS_VALUE
+
+
+cdef inline bint _needs_segments(Table table, Entry* entry) noexcept:
+    """Whether a disk would have to store all of a long string again, if it were changed in place."""
+    return entry.value_size > LONG and table.source is not None and not table.source.is_split
 
 
 cdef Entry* splice(
@@ -312,14 +319,20 @@ cdef class Keyspace:
     cdef int patch(
         self, int slot, const uint8_t* key, size_t size, Entry* old, const uint8_t* suffix, size_t suffix_size
     ) except -1:
-        """Append to a string that is no counter, or to nothing if `old` is NULL. Its expiry time stays."""
+        """Append to a string that is no counter, or to nothing if `old` is NULL. Its expiry time stays.
+
+        Return 0 if Python must divide it into segments."""
         if old == NULL:  # as `StoreKeyspace.put_built`
             self.put(slot, key, size, suffix, suffix_size, 0)
-            return _tell_append(self, slot, key, size, Stamp(self.clock, self.node), suffix, 0, 0)
+            _tell_append(self, slot, key, size, Stamp(self.clock, self.node), suffix, 0, 0)
+            return 1
+        if _needs_segments(self.table, old):
+            return 0
         cdef Date date = date_of(old)
         cdef Stamp parent = Stamp(old.clock, old.node), stamp = Stamp(self._stamp(key, size), self.node)
         _wrote(self, slot, splice(self.table, slot, key, size, old, stamp, old.value_size, suffix, suffix_size))
-        return _tell_append(self, slot, key, size, parent, suffix, suffix_size, date.expires_ms)
+        _tell_append(self, slot, key, size, parent, suffix, suffix_size, date.expires_ms)
+        return 1
 
     cdef int count(self, int slot, const uint8_t* key, size_t size, int64_t delta, int64_t* result) except -1:
         """Add to the integer at a key. Return 0 if it is no integer, has expired, would overflow, or other
@@ -565,7 +578,7 @@ cdef class Keyspace:
             return 0
         if not read_bytes(&payload, &name, &name_size):
             return 0
-        if parent.clock != entry.clock or parent.node != entry.node:
+        if parent.clock != entry.clock or parent.node != entry.node or _needs_segments(self.table, entry):
             return 0
         if fields == 4 and name_size == 8 and not memcmp(name, b"setrange", 8):
             if not read_unsigned(&payload, &offset) or offset > OFFSET_MAX:

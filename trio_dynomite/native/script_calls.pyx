@@ -10,6 +10,7 @@ from cpython.object cimport PyObject
 from libc.stdint cimport uint8_t
 
 from trio_dynomite.data.inverses import Replaced
+from trio_dynomite.data.long_string import LONG
 
 from trio_dynomite.native.buffers cimport add, add_array, as_bytes, release
 from trio_dynomite.native.clients cimport ReplicaSet
@@ -169,6 +170,8 @@ cdef bint _place(ScriptCalls calls, Command command, Request* request) except -1
         key = request.args[at][:request.sizes[at]] if command.writes else None
         if command.writes and key not in replaced:
             entry = keyspace.table.find(place.slot, request.args[at], request.sizes[at])
+            if entry != NULL and entry.value_size > LONG:
+                return False  # Python's patch divides it, so that no later script copies it
             replaced[key] = Replaced(place.slot, None if entry == NULL else keyspace.table.record(entry))
     request.slot = place.slot
     return True

@@ -14,6 +14,7 @@ from itertools import islice
 import msgspec
 
 from trio_dynomite.commands.keyspace import PAGE
+from trio_dynomite.data.long_string import LONG
 from trio_dynomite.data.sequence import LIST
 from trio_dynomite.native.body import Pin
 
@@ -227,7 +228,7 @@ cdef class Access:
     def string_at(self, bytes key not None):
         cdef Site site = self._site_of(key)
         if not is_plain(site.entry) or not is_live(site.entry, read(self.now_ms)):
-            return self.python.get(self.host, key)
+            return self.python.string_at(self.host, key)
         self._count(key, True)
         if not is_none(self.accesses):
             (<Usage?>read(self.accesses)).was_read(site.entry, read(self.now_ms))
@@ -239,7 +240,8 @@ cdef class Access:
 
     def patch(self, bytes key not None, *operation) -> None:
         cdef Site site = self._site_of(key)
-        if not is_plain(site.entry):
+        # In segments, a long string is not copied for an undo, or whenever else Python looks at its record.
+        if not is_plain(site.entry) or (site.entry.value_size > LONG and not self.store.capabilities.is_remote):
             self.python.patch(self.host, key, *operation)
             return
         cdef bytes piece = operation[-1]

@@ -11,6 +11,7 @@ from typing import Any
 import msgspec
 
 from trio_dynomite.data.compact_cells import CompactCell
+from trio_dynomite.data.long_string import LongString
 from trio_dynomite.data.record import Record
 from trio_dynomite.data.stamp import STAMP_BYTES
 
@@ -26,6 +27,8 @@ _SIGN, _ALL = 1 << 63, (1 << 64) - 1
 def encode_record(record: Record) -> bytes:
     """Encode a record or cell. For a record with a body, the header's list stands in place of the body."""
     stamp, value, expiry, expires_ms, extra = record
+    if type(value) is LongString:
+        value = bytes(value)
     if not expiry and extra is None:
         if value is None:
             return _NOTHING + stamp.to_bytes(STAMP_BYTES)

@@ -9,7 +9,7 @@ from typing import Any
 
 from attrs import define, field
 
-from trio_dynomite.commands.keyspace import Chance, Item, String
+from trio_dynomite.commands.keyspace import Chance, Item
 from trio_dynomite.commands.numeric import INT64_MAX, INT64_MIN, integer_argument
 from trio_dynomite.commands.refusals import PROTO_MAX_BULK_LEN
 from trio_dynomite.data import effect
@@ -26,6 +26,7 @@ from trio_dynomite.data.effect import (
     pack_record,
 )
 from trio_dynomite.data.inverses import Replaced
+from trio_dynomite.data.long_string import LongString, joined
 from trio_dynomite.data.opaque import OpaqueBody
 from trio_dynomite.data.record import (
     COUNTS,
@@ -277,6 +278,11 @@ class StoreKeyspace(Reads):
 
     def get(self, key: bytes) -> bytes | None:
         """The string at `key`."""
+        value = StoreKeyspace.string_at(self, key)
+        return value[:] if isinstance(value, LongString) else value
+
+    def string_at(self, key: bytes) -> bytes | LongString | None:
+        """The string at `key`, to read parts of it."""
         slot = self.slot if key is self.key else self.store.slot_of(key)
         record = self.store.records[slot].get(key)
         if record is None or record[1] is None or 0 < record[3] <= self.clock.now_ms:
@@ -289,13 +295,9 @@ class StoreKeyspace(Reads):
         if self.accesses is not None:
             self.accesses.note_read(slot, key)
         if record[4] is None:
-            value: bytes = record[1]
+            value: bytes | LongString = record[1]
             return value
         return None if self._is_empty(record) else text(record)
-
-    def string_at(self, key: bytes) -> String | None:
-        """The string at `key`, to read parts of it."""
-        return self.get(key)
 
     def kind(self, key: bytes) -> str | None:
         """Return the type of `key`."""
@@ -394,10 +396,11 @@ class StoreKeyspace(Reads):
         """Change a part of the existing string at `key`."""
         slot = self.store.slot_of(key)
         old = self.store.get(slot, key)
-        value = effect.patched(text(old), op)
         if old[COUNTS] is not None:
-            self.put_built(key, value, old[EXPIRES], client_flags(old))
+            value = effect.patched(text(old), op, may_divide=False)
+            self.put_built(key, joined(value), old[EXPIRES], client_flags(old))
             return
+        value = effect.patched(old[VALUE], op, may_divide=not self.store.capabilities.is_remote)
         stamp = self.clock.next()
         self.store.put(slot, key, stamp, value, old[EXPIRES])
         self.add_effect(PATCH, slot, key, stamp >> NODE_BITS, [pack(old[STAMP]), *op], old[EXPIRES])
@@ -425,7 +428,7 @@ class StoreKeyspace(Reads):
         elif type(record[VALUE]) is str:
             raise CommandError(WRONG_TYPE)
         elif record[VALUE] is not None and not is_counted(record[COUNTS]):
-            integer_argument(record[VALUE])
+            integer_argument(text(record))
         number = total(record) + delta
         if not INT64_MIN <= number <= INT64_MAX:
             raise CommandError("ERR increment or decrement would overflow")

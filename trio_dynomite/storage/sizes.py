@@ -13,6 +13,7 @@ from typing import Any
 from trio_dynomite.data.buckets import Buckets
 from trio_dynomite.data.cells import ORDERED_FROM, SORTED_SET, Cells, PythonCells, live_size
 from trio_dynomite.data.compact_cells import compact
+from trio_dynomite.data.long_string import LongString
 from trio_dynomite.data.opaque import OpaqueBody
 from trio_dynomite.data.record import COUNTS, VALUE, Record, has_body
 from trio_dynomite.data.sequence import ListBody
@@ -53,7 +54,7 @@ def size_of(key: bytes, record: Record, samples: int) -> int:
     size = getsizeof(key) + _ENTRY + _RECORD
     body = record[COUNTS]
     if not has_body(record):
-        return size + getsizeof(record[VALUE])
+        return size + _BYTES + len(record[VALUE])
     if native := native_size(body):
         return _NATIVE_RECORD + len(key) + native
     if isinstance(body, Cells):
@@ -168,4 +169,4 @@ def is_divisible(key: bytes, record: Record) -> bool:
 
 
 def _length(value: object) -> int:
-    return len(value) if type(value) is bytes else 8
+    return len(value) if isinstance(value, bytes | LongString) else 8

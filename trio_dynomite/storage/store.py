@@ -51,6 +51,7 @@ from trio_dynomite.data.effect import (
     unpack_record,
 )
 from trio_dynomite.data.elements import CELLS
+from trio_dynomite.data.long_string import LongString
 from trio_dynomite.data.merge import drop_collected, fingerprint_of, merge, sparing, tears, without_old_counts
 from trio_dynomite.data.record import (
     ABSENT,
@@ -364,7 +365,9 @@ class Store(Listing):
     def unpin(self, keys: Iterable[bytes]) -> None:
         """Release these records."""
 
-    def put(self, slot: int, key: bytes, stamp: int, value: bytes | None, expires_ms: int) -> None:
+    def put(
+        self, slot: int, key: bytes, stamp: int, value: bytes | LongString | None, expires_ms: int
+    ) -> None:
         """Write a record that is newer than the one at `key`."""
         records = self.records[slot]
         old = records.get(key)
@@ -610,7 +613,10 @@ class Store(Listing):
         if expires_ms and kind in elements.ACTS:
             self.dated_fields += len(payload)
         before = self.digest_here(slot, key)
-        new = effect.apply(old, kind, stamp, payload, expires_ms, horizon, self.containers)
+        may_divide = not self.capabilities.is_remote
+        new = effect.apply(
+            old, kind, stamp, payload, expires_ms, horizon, self.containers, may_divide=may_divide
+        )
         if new is None:
             return False
         if (new is not old or isinstance(old[COUNTS], Cells)) and newest(new) >= self.flush_stamps[slot]:

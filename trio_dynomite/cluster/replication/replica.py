@@ -24,7 +24,7 @@ from trio_dynomite.data.effect import (
     record_effect,
     unpack_record,
 )
-from trio_dynomite.data.record import ABSENT, COUNTS, Record, digest, tombstone
+from trio_dynomite.data.record import ABSENT, COUNTS, Record, tombstone
 from trio_dynomite.data.stamp import NODE_BITS, NODE_MASK, milliseconds
 from trio_dynomite.errors import UnreadableError
 from trio_dynomite.protocol.frames import Condition
@@ -240,12 +240,8 @@ class Replica:
 
     def digest_of(self, keys: bytes | list[bytes]) -> int:
         """Return the digest of a key's record, or of several keys' records together; or UNREADABLE."""
-        keyspace, store = self.keyspace, self.store
         try:
-            if not isinstance(keys, bytes):
-                return store.digest_of(keys)
-            slot = keyspace.slot if keys is keyspace.key else store.slot_of(keys)
-            return mixed(digest(store.get(slot, keys)))
+            return self.store.digest_of([keys] if isinstance(keys, bytes) else keys)
         except UnreadableError as error:
-            store.health.on_unreadable(error)
+            self.store.health.on_unreadable(error)
             return UNREADABLE

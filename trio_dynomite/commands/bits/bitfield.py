@@ -10,6 +10,7 @@ from trio_dynomite.commands.bits.bits import field_offset
 from trio_dynomite.commands.keyspace import Keyspace, String
 from trio_dynomite.commands.numeric import integer_argument, parse_int64
 from trio_dynomite.commands.refusals import SYNTAX, check_size
+from trio_dynomite.data.long_string import LongString
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import NULL, array, integer
 
@@ -20,7 +21,7 @@ _WIDTH_MAX = {b"i": 64, b"u": 63}
 _ARGUMENTS = {b"GET": 2, b"SET": 3, b"INCRBY": 3, b"OVERFLOW": 1}
 _UINT64 = 1 << 64
 _GAP_MAX, _PATCHES_MAX = 64, 32
-"""Changes that are nearer to each other, or more, are written as one."""
+"""Changes that are nearer to each other are written as one. So are more, if each may copy the string."""
 
 
 @frozen
@@ -69,7 +70,7 @@ class _Data:
             if not spans or at > spans[-1][1] + _GAP_MAX:
                 spans.append([at, at])
             spans[-1][1] = at + 1
-        if len(spans) > _PATCHES_MAX:
+        if len(spans) > _PATCHES_MAX and not isinstance(self.value, LongString):
             spans = [[spans[0][0], spans[-1][1]]]
         return [(start, bytes(self.read(start, stop))) for start, stop in spans]
 

@@ -19,6 +19,7 @@ BODIES = b"B"
 SMALL_AT = 64
 """Half as many elements as one value can have, so that a body does not change its form at every write."""
 _CELLS, _SCORES, _EXPIRING, _ELEMENTS, _ENTRIES, _GROUPS = b"c", b"s", b"d", b"l", b"e", b"g"
+_SEGMENTS = b"t"
 _LETTER_AT = len(BODIES) + 2 + 6
 
 
@@ -88,6 +89,10 @@ class DiskContainers:
         return DiskEntries(
             self._area(_ENTRIES), self.sizes.get("entries", 0), self._fronts.get("entries", b"")
         )
+
+    def segments(self) -> Area:
+        """Return the area with the segments of a long string."""
+        return self._area(_SEGMENTS)
 
     @property
     def groups(self) -> DiskGroups:

@@ -134,7 +134,9 @@ class Disk:
         """Whether reads have waited lately. If not, reading more of a file than one block only costs time."""
         self.kept: list[Kept] = []
         self.mark: Callable[[bool], Changes] = lambda has_pages: {}
-        """Returns what tells older versions whether there are pages, which they would overlook."""
+        """Returns what tells older versions whether there are pages or segments, which they cannot read."""
+        self.has_segments = False
+        """Whether a long string was ever stored in segments."""
         self.deferred = Deferred(tuning.many)
         self.deferred.load(page for _, page in self.area(PAGES).walk())
 
@@ -149,6 +151,13 @@ class Disk:
         if len(prefix) == 1:
             self._lasting[prefix] = area
         return area
+
+    def note_segments(self) -> None:
+        """Let older versions refuse the database from the next commit on."""
+        if not self.has_segments:
+            self.has_segments = True
+            for key, value in self.mark(True).items():
+                self.area(key).put(key, value)
 
     @property
     def is_pending(self) -> bool:

@@ -3,6 +3,7 @@
     "R", slot (2 bytes), key → the record, with its small body (`packing.py`) or the header of a large one
 
 A small body is in memory, and is written whole. A body changes its form at a commit, when no view has it.
+The segments of a long string (`segments.py`) are noted, kept and dropped like a body in containers.
 
 A record is encoded once, at the end of the turn, however often the turn has set it. A scan encodes it
 earlier. The native core changes records in the cache (`cache.py`) directly, and bodies change in place. So
@@ -19,12 +20,13 @@ from typing import Any
 from trio_dynomite.data.cells import SORTED_SET, Cells, PythonCells
 from trio_dynomite.data.containers import MEMORY
 from trio_dynomite.data.databases import MARK
+from trio_dynomite.data.long_string import LongString
 from trio_dynomite.data.opaque import OpaqueBody
-from trio_dynomite.data.record import COUNTS, EXPIRY, STAMP, Record, has_body, newest
+from trio_dynomite.data.record import COUNTS, EXPIRY, STAMP, VALUE, Record, has_body, newest
 from trio_dynomite.errors import UnreadableError
 from trio_dynomite.storage.codec import decode_record, encode_record
 from trio_dynomite.storage.contract import SLOTS
-from trio_dynomite.storage.rocksdb import bodies
+from trio_dynomite.storage.rocksdb import bodies, segments
 from trio_dynomite.storage.rocksdb.cache import Cache, Owner
 from trio_dynomite.storage.rocksdb.calendar import DiskExpiryIndex, due
 from trio_dynomite.storage.rocksdb.containers import DiskContainers
@@ -33,6 +35,7 @@ from trio_dynomite.storage.rocksdb.disk import Disk
 from trio_dynomite.storage.rocksdb.fetching import Fetcher
 from trio_dynomite.storage.rocksdb.journal import Journal
 from trio_dynomite.storage.rocksdb.packing import ELEMENTS_MAX, PACKED, Packing, count_of
+from trio_dynomite.storage.rocksdb.segments import SEGMENTED, Segments, segments_of
 from trio_dynomite.storage.rocksdb.tallies import Tallies
 from trio_dynomite.storage.sizes import weight_of_any
 from trio_dynomite.storage.watched import Recounting
@@ -61,9 +64,16 @@ def key_in(name: bytes) -> tuple[int, bytes]:
 
 
 def _body_in_containers(record: Record) -> Any:
-    """Return the body of a record if it is in containers; otherwise None."""
+    """Return the body of a record if it is in containers, or its segments; otherwise None."""
     body = record[COUNTS]
-    return body if type(getattr(body, "containers", None)) is DiskContainers else None
+    return body if type(getattr(body, "containers", None)) is DiskContainers else segments_of(record)
+
+
+def _drop(body: Any) -> None:
+    if type(body) is Segments:
+        body.drop()
+    else:
+        bodies.drop(body)
 
 
 class Book:
@@ -84,6 +94,8 @@ class Book:
         self._numbers = disk.area(NUMBERS)
         self._misshapen: set[bytes] = set()
         """The records whose bodies may change their form at the commit."""
+        self._unsettled: set[bytes] = set()
+        """The long strings whose changed segments the commit must write."""
         self.packing, self.packed_max, self.elements_max = packing, disk.tuning.packed_size, ELEMENTS_MAX
         self.notes: dict[bytes, tuple[int, Any]] = {}
         """Of records in the cache: their time in the calendar and their body in containers, if any."""
@@ -115,15 +127,15 @@ class Book:
         """As in `Owner`."""
         body = record[COUNTS]
         if type(getattr(body, "containers", None)) is not DiskContainers:
-            return weight_of_any(b"", record)
+            return _CELLS_WEIGHT if segments_of(record) else weight_of_any(b"", record)
         if type(body) is PythonCells and body.kind != SORTED_SET and not body.due_ms:
             return _CELLS_WEIGHT
         return _CONTAINERS_WEIGHT + (len(body) if type(body) is OpaqueBody else 0)
 
     def bodies_in_containers(self, names: list[bytes]) -> dict[bytes, Any]:
         """Return the bodies in containers that these records in memory have, by the client's keys."""
-        notes = self.notes
-        return {name[_HEAD:]: body for name in notes.keys() & names if (body := notes[name][1]) is not None}
+        noted = [(name, self.notes[name][1]) for name in self.notes.keys() & names]
+        return {name[_HEAD:]: body for name, body in noted if body is not None and type(body) is not Segments}
 
     def read(self, name: bytes, data: bytes) -> Record:
         """Return the record `name` from memory, or decode it from `data` without keeping it."""
@@ -139,6 +151,8 @@ class Book:
     def _decode(self, name: bytes, data: bytes) -> Record:
         if data[0] == PACKED:
             return self.packing.decode(data)
+        if data[0] == SEGMENTED:
+            return segments.decode_header(self._disk, key_in(name)[0], name, data)
         stamp, value, expiry, expires_ms, header = record = decode_record(data)
         if type(header) is not list:
             return record
@@ -161,8 +175,10 @@ class Book:
 
     def _in_containers(self, name: bytes, record: Record) -> Record:
         """Return `record` with a copy of its body in new containers."""
-        containers = DiskContainers(self._disk, key_in(name)[0], self._number(), name, {})
-        return (*record[:COUNTS], bodies.spread(record[COUNTS], containers))
+        return (*record[:COUNTS], bodies.spread(record[COUNTS], self._new_containers(name)))
+
+    def _new_containers(self, name: bytes) -> DiskContainers:
+        return DiskContainers(self._disk, key_in(name)[0], self._number(), name, {})
 
     def _reshape(self, name: bytes, record: Record) -> None:
         """Give the body of a written record the form that suits its size."""
@@ -183,15 +199,20 @@ class Book:
     def drop(self, body: Any) -> None:
         """Delete the body of a record that was replaced."""
         if self.replaced is None:
-            bodies.drop(body)
+            _drop(body)
         else:
             self.replaced[id(body)] = body
+
+    def restored(self, record: Record) -> None:
+        """Do not delete the body of a record that is back at its key."""
+        if self.replaced:
+            self.replaced.pop(id(_body_in_containers(record)), None)
 
     def release_bodies(self) -> None:
         """Delete the bodies that were kept, and keep no more."""
         replaced, self.replaced = self.replaced or {}, None
         for body in replaced.values():
-            bodies.drop(body)
+            _drop(body)
 
     def _number(self) -> int:
         number = self.next_number
@@ -254,6 +275,8 @@ class Book:
                     self.cache.keep(name, record := adopted)
                 data = self._encode(name, record)
                 self._note(name, record)
+            elif record is not None and type(record[VALUE]) is LongString:
+                data = self._encode_long(name, record)
             else:
                 data = None if record is None else encode_record(record)
                 self._note(name, record)
@@ -289,9 +312,28 @@ class Book:
             self._misshapen.add(name)
         return data
 
+    def _encode_long(self, name: bytes, record: Record) -> bytes:
+        """Encode the header of a long string. One that has no segments here yet gets them now."""
+        stored = segments_of(record)
+        if stored is None or stored.containers.owner != name:
+            self._disk.note_segments()
+            self.cache.keep(name, record := segments.spread(record, self._new_containers(name)))
+        self._unsettled.add(name)
+        self._note(name, record)
+        return segments.encode_header(record, self.notes[name][1])
+
+    def _settle(self) -> None:
+        """Write the segments that the turn has changed."""
+        while self._unsettled:
+            name = self._unsettled.pop()
+            if (record := self.cache.get(name)) is not None and (stored := segments_of(record)):
+                self.cache.keep(name, record := segments.settled(record, stored))
+                self._note(name, record)
+
     def commit(self, *, settles: bool = False) -> None:
         """Write the changes of the turn as one batch (`Disk.commit`), and make room in the cache."""
         self.write()
+        self._settle()
         if self._misshapen:
             for name in sorted(self._misshapen):
                 if (record := self.cache.get(name)) is not None and has_body(record):

@@ -26,7 +26,7 @@ from typing import ClassVar
 from attrs import define, field
 
 from trio_dynomite.data.databases import MARK, is_hidden
-from trio_dynomite.data.record import COUNTS, STAMP, VALUE, Record
+from trio_dynomite.data.record import STAMP, VALUE, Record
 from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.data.uses import Uses
 from trio_dynomite.errors import ConfigError, ConfigProblem, NoRoomError, UnreadableError
@@ -54,8 +54,9 @@ from trio_dynomite.wording import quoted_text, reason_of
 
 _FLUSH_STAMPS, _HORIZONS, _DATABASES, ORIGIN, _HIDDEN = b"F", b"C", b"D", b"M", b"H"
 _METADATA = {Item.IDENTITY: b"I", Item.MEMBERS: b"P", Item.LIBRARIES: b"L", Item.UNCOMMITTED: b"U"}
-FORMAT = 5
-"""Without pages (`deferred.py`), it is format 4, and says so, so that 0.3.0 can still open it."""
+FORMAT = 6
+"""The data says the lowest format that it needs, so that older versions can still open it: 5 until it has had
+segments (`segments.py`), and 4 while it has no pages either (`deferred.py`)."""
 _LOOK_EVERY_S = 0.5
 _STALL_MAX_S = 0.01
 """For so long, RocksDB may delay a turn."""
@@ -306,8 +307,7 @@ class RocksStore(Store):
     def restore(self, slot: int, key: bytes, record: Record, before: int) -> None:
         """As in `Store`."""
         super().restore(slot, key, record, before)
-        if self._book.replaced:
-            self._book.replaced.pop(id(record[COUNTS]), None)
+        self._book.restored(record)
 
     def lock_keys(self, slot: int, key: bytes, record: Record) -> Record | None:
         """As in `Store`. Nothing is written."""
@@ -523,10 +523,11 @@ def _claim(disk: Disk, path: str, partitioner: str) -> None:
     """Check that the data has this format and `partitioner`. Older formats are upgraded.
 
     The third format lacks only packed bodies. Its number changes, so that older versions refuse the data."""
-    first, second, third, mine, paged = (f"{at} {partitioner}".encode() for at in range(1, FORMAT + 1))
+    formats = [f"{at} {partitioner}".encode() for at in range(1, FORMAT + 1)]
+    first, second, _, mine, paged, segmented = formats
     origin = disk.area(ORIGIN)
     theirs = origin.get(ORIGIN)
-    if theirs not in (None, first, second, third, mine, paged):
+    if theirs is not None and theirs not in formats:
         disk.close()
         problem = f"holds data of format and partitioner {quoted_text(theirs)}, not {quoted_text(mine)}"
         raise ConfigError(path, (ConfigProblem("storage.path", problem),))
@@ -534,7 +535,8 @@ def _claim(disk: Disk, path: str, partitioner: str) -> None:
         upgrade_first(disk)
     if theirs == second:
         upgrade_second(disk)
-    disk.mark = lambda has_pages: {ORIGIN: paged if has_pages else mine}
-    if theirs not in (mine, paged):
+    disk.has_segments = theirs == segmented
+    disk.mark = lambda has_pages: {ORIGIN: segmented if disk.has_segments else paged if has_pages else mine}
+    if theirs not in (mine, paged, segmented):
         origin.put(ORIGIN, mine)
         disk.commit()
