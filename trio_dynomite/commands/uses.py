@@ -6,6 +6,7 @@ requests that are refused anyway.
 
 from collections.abc import Callable, Mapping
 
+from trio_dynomite.commands.bits.bitfield import first_bytes
 from trio_dynomite.commands.lists.moves import mpop_arguments
 from trio_dynomite.commands.lists.search import lpos_options
 from trio_dynomite.commands.numeric import integer_argument
@@ -172,7 +173,23 @@ def _ranks(args: list[bytes]) -> Uses:
     return [(args[1], _span(args[2], args[3]))]
 
 
+def _byte(*, unit: int) -> UsesOf:
+    return lambda args: [(args[1], Span(at := integer_argument(args[2]) // unit, at))]
+
+
+def _bits(start: int) -> UsesOf:
+    def uses(args: list[bytes]) -> Uses:
+        ends, unit = [*map(integer_argument, args[start : start + 2])], 8 if args[-1].upper() == b"BIT" else 1
+        return [(args[1], Span(*[end // unit for end in ends], *[0, -1][len(ends) :]))]
+
+    return uses
+
+
 _BY_NAMES: dict[str, UsesOf] = {
+    "getbit setbit": _byte(unit=8),
+    "setrange": _byte(unit=1),
+    "append": _each(Span(-1, -1), 1, 2),
+    "bitfield bitfield_ro": lambda args: [(args[1], Span(at, at)) for at in first_bytes(args)],
     "hget hexists hstrlen hsetnx hincrby hincrbyfloat sismember zscore": _elements(2, 3),
     "zrank zrevrank": lambda args: [(args[1], args[2:3]), (args[1], _UNKNOWN)],
     "hmget hdel sadd srem smismember zrem zmscore geopos geohash geodist": _elements(2),
@@ -192,7 +209,7 @@ _BY_NAMES: dict[str, UsesOf] = {
     "lmpop": lambda args: _mpop(args, 1),
     "blmpop": lambda args: _mpop(args, 2),
     "lindex lset": lambda args: [(args[1], _span(args[2], args[2]))],
-    "lrange": _ranks,
+    "lrange getrange substr": _ranks,
     "zremrangebyrank": _at_once(_ranks, removes=True),
     "zremrangebyscore": _at_once(_members(b"BYSCORE", reverse=False), removes=True),
     "zrangestore": _at_once(lambda args: [(args[2], use_of(args[1:]))]),
@@ -222,6 +239,11 @@ _BY_NAMES: dict[str, UsesOf] = {
     "xtrim": _trim,
 }
 _WALKS_BY_NAMES: dict[str, UsesOf] = {
+    "get getex getdel getset": _each(Span(0, -1), 1, 2),
+    "mget": _each(Span(0, -1)),
+    "bitop": _each(Span(0, -1), 3),
+    "bitcount": _bits(2),
+    "bitpos": _bits(3),
     "hscan": _scan(b"NOVALUES"),
     "sscan": _sscan,
     "zscan": _scan(b"NOSCORES"),

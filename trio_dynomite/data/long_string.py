@@ -7,7 +7,7 @@ The form is a matter of each node. Frames, snapshots and digests are the same as
 is only written as a whole stays bytes, since those are read faster.
 """
 
-from typing import Protocol, final
+from typing import Any, Protocol, final
 
 from trio_dynomite.errors import ProtocolError
 
@@ -23,6 +23,10 @@ _NO_SEGMENTS: dict[int, bytes] = {}
 
 class Stored(Protocol):
     """The segments that a disk has of a string."""
+
+    @property
+    def containers(self) -> Any:
+        """Where they are."""
 
     def read(self, first: int, stop: int) -> list[bytes]:
         """Return the segments first..stop-1."""
@@ -41,6 +45,11 @@ class LongString:
 
     def __init__(self, size: int, groups: dict[int, dict[int, bytes]], stored: Stored | None = None) -> None:
         self._size, self._groups, self.stored = size, groups, stored
+
+    @property
+    def containers(self) -> Any:
+        """As for a body, so that `containers.is_on_disk` takes a long string, too."""
+        return self.stored and self.stored.containers
 
     def __len__(self) -> int:
         return self._size

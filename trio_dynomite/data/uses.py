@@ -12,7 +12,7 @@ from trio_dynomite.data.entry_id import decode
 
 
 class Span(NamedTuple):
-    """Indexes of a list or ranks of a sorted set, including both ends. Negative ones count from the right."""
+    """Indexes of a list or string, or ranks of a sorted set; both ends count. Negative: from the right."""
 
     first: int
     last: int
@@ -147,6 +147,8 @@ def uses_of_effects(effects: Flat) -> Iterator[tuple[bytes, Use]]:
             replaced = key
         elif kind in ACTS and key != replaced:
             yield key, elements_of(kind, payload)
+        elif kind == PATCH and payload[1] in (b"append", b"setrange") and key != replaced:
+            yield key, Span(-1, -1) if payload[1] == b"append" else Span(payload[2], payload[2])
         elif kind == PATCH and payload[1] == b"pop":
             yield key, Pop(payload[3], bool(payload[2]))
         elif kind == PATCH and payload[1] in (b"insert", b"remove"):

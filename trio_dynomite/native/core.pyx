@@ -919,8 +919,8 @@ cdef inline bint _is_here(Core core, Request* request, int slot, int at) except 
     cdef Entry* entry = core.keyspace.table.held(slot, request.args[at], request.sizes[at])
     if entry == NULL or not entry.form & IS_OBJECT:
         return entry != NULL
-    body = (<tuple>core.keyspace.table.record(entry))[4]
-    return is_native(body) or not (_uses_elements(core, request) and is_on_disk(body))
+    _, value, _, _, body = <tuple>core.keyspace.table.record(entry)
+    return is_native(body) or not (_uses_elements(core, request) and is_on_disk(value if body is None else body))
 
 
 cdef int _unless_often(Client client, Request* request, int need) noexcept:
@@ -935,7 +935,7 @@ cdef int _unless_often(Client client, Request* request, int need) noexcept:
 cdef inline bint _uses_elements(Core core, Request* request) except -1:
     """Whether a placed request may read elements that a store on disk can fetch."""
     cdef Command command = <Command>request.command
-    if core.runner.cache is not None or command.native != NULL:
+    if core.runner.cache is not None:
         return False
     if command.form == TRANSACTION:
         return True

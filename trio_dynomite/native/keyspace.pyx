@@ -104,6 +104,10 @@ cdef inline bint _is_in_table(Table table, int slot, const uint8_t* key, size_t 
     return table.source is None or table.held(slot, key, size) != NULL
 
 
+cdef bint _has_parts_on_disk(tuple record) except -1:
+    return is_on_disk(record[1] if record[4] is None else record[4])
+
+
 cdef inline int _wrote(Keyspace keyspace, int slot, Entry* entry) except -1:
     return 0 if keyspace.usage is None else keyspace.usage.wrote(slot, entry, keyspace.now_ms)
 
@@ -466,7 +470,7 @@ cdef class Keyspace:
         while read_effect(&data, &one):
             if one.kind != <uint64_t>FLUSH and one.slot < <uint64_t>self.table.slot_count:
                 entry = self.table.held(<int>one.slot, one.key.data, one.key.size)
-                if entry == NULL or (entry.form & IS_OBJECT and is_on_disk((<tuple>self.table.record(entry))[4])):
+                if entry == NULL or (entry.form & IS_OBJECT and _has_parts_on_disk(self.table.record(entry))):
                     missing.append(bytes_of(one.key))
         return missing
 

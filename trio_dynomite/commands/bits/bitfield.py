@@ -111,6 +111,11 @@ def bitfield_ro(ks: Keyspace, args: list[bytes]) -> bytes:
     return _answer_reads(ks, args[1], steps)
 
 
+def first_bytes(args: list[bytes]) -> list[int]:
+    """Return where the fields of a request begin."""
+    return [step.first_byte for step in _parse(args[2:])]
+
+
 def _answer_reads(ks: Keyspace, key: bytes, steps: list[_Step]) -> bytes:
     data = _Data(ks.string_at(key) or b"")
     return array([integer(_read(data, step)) for step in steps])

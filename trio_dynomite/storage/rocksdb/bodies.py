@@ -38,6 +38,7 @@ from trio_dynomite.storage.rocksdb.containers import SMALL_AT, DiskContainers
 from trio_dynomite.storage.rocksdb.disk import Disk, Range
 from trio_dynomite.storage.rocksdb.order import DiskOrder
 from trio_dynomite.storage.rocksdb.packed_cells import KINDS
+from trio_dynomite.storage.rocksdb.segments import Segments
 
 _STREAM = "stream"
 _LOOKUP_ELEMENTS = 16
@@ -139,7 +140,10 @@ def used_of(large: Mapping[bytes, Any], uses: Uses) -> list[tuple[Any, Use]]:
     for key, use in uses:
         if (body := large.get(key)) is None:
             continue
-        if type(use) is list:
+        if type(body) is Segments:
+            if isinstance(use, Span | Every):
+                used.append((body, use if isinstance(use, Span) else Span(0, -1)))
+        elif type(use) is list:
             used.append((body, use))
         elif isinstance(use, Excess):
             used.append((body, AtOnce(Ids(0, ID_MAX, len(body) - use.length))))
@@ -173,6 +177,8 @@ def entries_of(body: Any, use: Use) -> list[bytes]:
     entries: list[bytes] = []
     if type(body) is PythonCells and isinstance(use, (list, Guess)):
         entries = body.cells.entries_of(use if isinstance(use, list) else use.words)  # type: ignore[attr-defined]
+    elif type(body) is Segments and isinstance(use, Span):
+        entries = body.entries_of(use)
     elif isinstance(use, (Span, Pop)) and body.kind == LIST:
         entries = body.items.entries_of(use)
     return entries
@@ -180,6 +186,8 @@ def entries_of(body: Any, use: Use) -> list[bytes]:
 
 def is_walk(body: Any, use: Use) -> bool:
     """Whether a use may read more than `entries_of` returns."""
+    if type(body) is Segments and isinstance(use, Span):
+        return bool(body.ranges_of(use))
     if isinstance(use, Span) and body.kind == LIST:
         return bool(body.items.ranges_of(use))
     return not isinstance(use, (list, Pop))
@@ -193,6 +201,8 @@ def counting(body: Any, use: Use) -> Iterable[Range]:
 
 def ranges_of(body: Any, use: Use, draw: Draw | None) -> Iterable[Range]:
     """Return the ranges of keys that it reads, if they are known. Later ones may depend on earlier ones."""
+    if type(body) is Segments and isinstance(use, Span):
+        return body.ranges_of(use)
     if isinstance(body, PythonCells) and isinstance(use, Draws) and draw is not None:
         return _drawn(body, use.number, draw)
     if body.kind == LIST and isinstance(use, Search | Shift):
@@ -221,7 +231,9 @@ def _drawn(body: PythonCells, number: int, draw: Draw) -> Iterable[Range]:
 
 def drop(body: Any) -> None:
     """Delete all keys of a body, which is in `DiskContainers`."""
-    if body.kind == LIST:
+    if type(body) is Segments:
+        body.drop()
+    elif body.kind == LIST:
         body.items.drop()
     elif body.kind == _STREAM:
         body.entries.drop()

@@ -35,7 +35,7 @@ from trio_dynomite.storage.rocksdb.disk import Disk
 from trio_dynomite.storage.rocksdb.fetching import Fetcher
 from trio_dynomite.storage.rocksdb.journal import Journal
 from trio_dynomite.storage.rocksdb.packing import ELEMENTS_MAX, PACKED, Packing, count_of
-from trio_dynomite.storage.rocksdb.segments import SEGMENTED, Segments, segments_of
+from trio_dynomite.storage.rocksdb.segments import SEGMENTED, segments_of
 from trio_dynomite.storage.rocksdb.tallies import Tallies
 from trio_dynomite.storage.sizes import weight_of_any
 from trio_dynomite.storage.watched import Recounting
@@ -67,13 +67,6 @@ def _body_in_containers(record: Record) -> Any:
     """Return the body of a record if it is in containers, or its segments; otherwise None."""
     body = record[COUNTS]
     return body if type(getattr(body, "containers", None)) is DiskContainers else segments_of(record)
-
-
-def _drop(body: Any) -> None:
-    if type(body) is Segments:
-        body.drop()
-    else:
-        bodies.drop(body)
 
 
 class Book:
@@ -134,8 +127,8 @@ class Book:
 
     def bodies_in_containers(self, names: list[bytes]) -> dict[bytes, Any]:
         """Return the bodies in containers that these records in memory have, by the client's keys."""
-        noted = [(name, self.notes[name][1]) for name in self.notes.keys() & names]
-        return {name[_HEAD:]: body for name, body in noted if body is not None and type(body) is not Segments}
+        notes = self.notes
+        return {name[_HEAD:]: body for name in notes.keys() & names if (body := notes[name][1]) is not None}
 
     def read(self, name: bytes, data: bytes) -> Record:
         """Return the record `name` from memory, or decode it from `data` without keeping it."""
@@ -199,7 +192,7 @@ class Book:
     def drop(self, body: Any) -> None:
         """Delete the body of a record that was replaced."""
         if self.replaced is None:
-            _drop(body)
+            bodies.drop(body)
         else:
             self.replaced[id(body)] = body
 
@@ -212,7 +205,7 @@ class Book:
         """Delete the bodies that were kept, and keep no more."""
         replaced, self.replaced = self.replaced or {}, None
         for body in replaced.values():
-            _drop(body)
+            bodies.drop(body)
 
     def _number(self) -> int:
         number = self.next_number

@@ -11,15 +11,16 @@ mixture of two versions.
 
 from struct import Struct
 
-from attrs import evolve, frozen
+from attrs import frozen
 
-from trio_dynomite.data.long_string import LongString, segments_in
+from trio_dynomite.data.long_string import SEGMENT, LongString, segments_in
 from trio_dynomite.data.record import EXPIRY, STAMP, VALUE, Record
 from trio_dynomite.data.stamp import STAMP_BYTES, pack
+from trio_dynomite.data.uses import Span
 from trio_dynomite.errors import UnreadableError
 from trio_dynomite.storage.codec import decode_record, encode_record
 from trio_dynomite.storage.rocksdb.containers import DiskContainers
-from trio_dynomite.storage.rocksdb.disk import Disk
+from trio_dynomite.storage.rocksdb.disk import Disk, Range
 
 SEGMENTED = ord("l")
 _header = Struct(">B6sI")
@@ -30,12 +31,27 @@ class Segments:
     """Implements `long_string.Stored` for one version."""
 
     containers: DiskContainers
-    count: int = 0
+    size: int = 0
     stamp: bytes = b""
+
+    def entries_of(self, use: Span) -> list[bytes]:
+        """Return the key to read from the database for some bytes, if they are in one segment."""
+        area, indexes = self.containers.segments(), self._indexes(use)
+        return area.unchanged([area.prefix + indexes[0].to_bytes(4)]) if len(indexes) == 1 else []
+
+    def ranges_of(self, use: Span) -> list[Range]:
+        """Return what to read for bytes in several segments."""
+        prefix, indexes = self.containers.segments().prefix, self._indexes(use)
+        keys = prefix + indexes.start.to_bytes(4), prefix + indexes.stop.to_bytes(4)
+        return [Range(*keys, len(indexes))] if len(indexes) > 1 else []
+
+    def _indexes(self, use: Span) -> range:
+        span = use.within(self.size)
+        return range(span.start // SEGMENT, segments_in(span.stop)) if span else range(0)
 
     def read(self, first: int, stop: int) -> list[bytes]:
         """As in `Stored`. Raises UnreadableError."""
-        area, count = self.containers.segments(), max(min(stop, self.count) - first, 0)
+        area, count = self.containers.segments(), max(min(stop, segments_in(self.size)) - first, 0)
         lower = area.prefix + first.to_bytes(4)
         if count > 1:
             found = [data for _, data in area.walk(lower, area.prefix + stop.to_bytes(4), first=count)]
@@ -48,9 +64,8 @@ class Segments:
 
     def drop(self) -> None:
         """Delete all segments. Their keys are known, so they are not read."""
-        area = self.containers.segments()
-        keys = (area.prefix + index.to_bytes(4) for index in range(self.count))
-        area.cut(area.prefix, area.upper, self.count, keys)
+        area, count = self.containers.segments(), segments_in(self.size)
+        area.cut(area.prefix, area.upper, count, (area.prefix + index.to_bytes(4) for index in range(count)))
 
 
 def segments_of(record: Record) -> Segments | None:
@@ -73,10 +88,9 @@ def settled(record: Record, stored: Segments) -> Record:
 
 def _written(record: Record, stored: Segments, segments: dict[int, bytes]) -> Record:
     area, size, stamp = stored.containers.segments(), len(record[VALUE]), pack(record[STAMP])
-    count = segments_in(size)
-    segments = dict.fromkeys(range(stored.count, count), b"") | segments
+    segments = dict.fromkeys(range(segments_in(stored.size), segments_in(size)), b"") | segments
     area.put_all({area.prefix + index.to_bytes(4): stamp + data for index, data in segments.items()})
-    return (record[STAMP], LongString(size, {}, evolve(stored, count=count, stamp=stamp)), *record[EXPIRY:])
+    return (record[STAMP], LongString(size, {}, Segments(stored.containers, size, stamp)), *record[EXPIRY:])
 
 
 def encode_header(record: Record, stored: Segments) -> bytes:
@@ -90,5 +104,5 @@ def decode_header(disk: Disk, slot: int, owner: bytes, data: bytes) -> Record:
     _, number, size = _header.unpack_from(data)
     record = decode_record(data[_header.size :])
     containers = DiskContainers(disk, slot, int.from_bytes(number), owner, {})
-    stored = Segments(containers, segments_in(size), pack(record[STAMP]))
+    stored = Segments(containers, size, pack(record[STAMP]))
     return (record[STAMP], LongString(size, {}, stored), *record[EXPIRY:])
