@@ -18,6 +18,8 @@ LATER = tuple([f"rocksdb-{number}" for number in range(4, FORMAT + 1)])
 """The formats since then."""
 PAGED = [b"%d" % number for number in range(4000)]
 """The members of the set `paged`, which the formats from 5 on have in deferred pages."""
+SEGMENTED = b"first" + bytes(39_995) + b"middle" + bytes(19_994) + b"last"
+"""The string `segmented`, which the formats from 6 on have in segments."""
 _LATE_S = 4_102_444_800
 """The first second of the year 2100."""
 
@@ -92,6 +94,8 @@ def main(released: str = "") -> None:
                 assert ("trio_dynomite_core" in node.info("server")) != bool(released), "this is other code"
                 _write(node)
                 if not released:
+                    for offset, piece in ((40_000, "middle"), (0, "first"), (60_000, "last")):
+                        node.command("SETRANGE", "segmented", offset, piece)
                     node.command("SADD", "paged", *PAGED)
                 if engine.startswith("rocksdb"):
                     node.kill()  # so that there is a log to be read

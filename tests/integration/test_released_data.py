@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from tests.integration.conftest import MakeCluster
-from tests.integration.released_data import ENGINES, LATER, PAGED, READS, sections, unpack
+from tests.integration.released_data import ENGINES, LATER, PAGED, READS, SEGMENTED, sections, unpack
 from trio_dynomite.testing.local import LocalNode
 
 pytestmark = pytest.mark.integration
@@ -25,6 +25,8 @@ def test_data_of_the_released_version_opens_whole_and_is_identified(
 
     if engine in LATER[1:]:
         assert (sorted(node.command("SMEMBERS", "paged")), node.command("DEL", "paged")) == (sorted(PAGED), 1)
+    if engine in LATER[2:]:
+        assert (node.command("GET", "segmented"), node.command("DEL", "segmented")) == (SEGMENTED, 1)
     for request, expected in READS:
         assert node.command(*request) == expected, request
     data, run = identifiers(node)

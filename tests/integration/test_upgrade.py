@@ -8,7 +8,17 @@ import pytest
 
 from tests.integration import admin_port, forking
 from tests.integration.certificates import certify
-from tests.integration.cluster import EACH, ONE, QUORUM, Writers, assert_kept, client, key_led_by, set_all
+from tests.integration.cluster import (
+    EACH,
+    ONE,
+    QUORUM,
+    Writers,
+    assert_kept,
+    client,
+    key_led_by,
+    set_all,
+    stat,
+)
 from tests.integration.conftest import MakeCluster
 from tests.integration.released_data import ENGINES, READS, WRITES, sections
 from tests.integration.seeded import SeededNodes, seed
@@ -220,6 +230,33 @@ def test_pipelines_go_through_nodes_of_both_versions(make_cluster: MakeCluster, 
     with ExitStack() as stack:
         clients = [stack.enter_context(client(node)) for node in cluster]
         assert scanned(clients) >= {key.encode() for key in keys}
+
+
+def test_long_strings_have_the_same_digests_in_both_versions(
+    make_cluster: MakeCluster, tmp_path: Path
+) -> None:
+    cluster = make_cluster({"dc1": [1, 1, 1]}, sections("rocksdb", tmp_path), start=False)
+    run_released(cluster["node2"], code_of(LATEST))
+    cluster.start()
+    cluster.wait_stable()
+    keys, expected = [key_led_by(cluster, node) for node in cluster], b"\x80" + bytes(99_998) + b"\x01end"
+
+    with client(cluster["node1"], EACH) as connected:
+        for key in keys:
+            connected.setbit(key, 799_999, 1)
+            connected.pipeline(transaction=False).setbit(key, 0, 1).expire(key, 9000).append(
+                key, "end"
+            ).execute()
+        assert [connected.getrange(key, 0, -1) for key in keys] == [expected] * 3
+    repairs = [stat(node, name) for node in cluster for name in ("read_repairs", "gaps_filled")]
+    assert repairs == [0] * 6
+
+    cluster["node3"].kill()
+    cluster["node3"].start()
+    cluster.wait_stable()
+    for node in cluster:
+        with client(node, ONE) as connected:
+            assert [connected.get(key) for key in keys] == [expected] * 3
 
 
 @pytest.mark.thorough

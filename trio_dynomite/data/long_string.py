@@ -95,8 +95,8 @@ class LongString:
     def with_piece(self, offset: int, piece: bytes) -> "LongString":
         """Return the version that has `piece` at `offset`. A gap before it is filled with zeros."""
         end = offset + len(piece)
-        if not 0 <= offset <= end <= max(_SIZE_MAX, self._size):
-            raise ProtocolError(f"a patch of {len(piece)} bytes at the offset {offset}")
+        if type(piece) is not bytes or offset < 0 or end > max(_SIZE_MAX, self._size):
+            raise ProtocolError(f"a patch that fits no string: {type(piece).__name__} at the offset {offset}")
         groups, group = self._groups.copy(), None
         for index in range(offset // SEGMENT, segments_in(end)) if piece else ():
             if group is None or not index % _GROUP:

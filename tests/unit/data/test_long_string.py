@@ -53,7 +53,7 @@ def test_frames_snapshots_and_sizes_are_those_of_the_bytes(expires_ms: int) -> N
     assert weight(b"k", in_segments) == weight_of_any(b"k", in_segments) == weight(b"k", whole)
 
 
-@pytest.mark.parametrize("offset", [-1, 1 << 29, 1 << 62])
-def test_a_patch_outside_of_any_string_is_refused(offset: int) -> None:
+@pytest.mark.parametrize(("offset", "piece"), [(-1, b"x"), (1 << 29, b"x"), (0, "x" * SEGMENT)])
+def test_a_patch_that_fits_no_string_is_refused(offset: int, piece: bytes) -> None:
     with pytest.raises(ProtocolError, match="offset"):
-        divided(b"abc").with_piece(offset, b"x")
+        divided(b"abc").with_piece(offset, piece)
