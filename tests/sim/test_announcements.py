@@ -126,23 +126,8 @@ def test_ordinary_writes_and_a_push_after_a_push_do_not_wait_for_earlier_writes(
     assert cluster.ask(THIRD, f"EXISTS {queue}", level=ONE) == 1
 
 
-@pytest.mark.parametrize("primary", [HERE, THIRD])
-def test_jobs_that_are_stored_and_pushed_in_turns_take_two_round_trips(
-    native_cluster: SimCluster, primary: str
-) -> None:
-    cluster = native_cluster
-    jobs, queue = [cluster.key_of(SLOW, f"job{at}:") for at in range(20)], cluster.key_of(primary, "queue")
-    cluster.delay(HERE, SLOW, 0.02, is_one_way=True)
-    found = worker(cluster, HERE, jobs[0], f"BLPOP {queue} 0")
-    turns = [one for job in jobs for one in (f"HSET {job} f v", f"RPUSH {queue} {job}")]
-
-    replies = cluster.connect(HERE, QUORUM).send(*turns, f"LPOP {queue} 99")
-    cluster.wait(0.15)
-
-    assert (found, replies[:-1:2], replies[-1]) == ([1], [1] * 20, jobs[1:])
-
-
 SHAPES = [
+    "RPUSH QUEUE JOB; HSET JOB g v",
     "RPUSH QUEUE JOB; LTRIM QUEUE -99 -1",
     "RPUSH QUEUE JOB; LLEN QUEUE",
     "ZADD due 1 JOB; RPUSH QUEUE JOB",
@@ -173,7 +158,7 @@ def test_a_long_pipeline_of_jobs_takes_no_round_trip_for_each(cluster: SimCluste
 @pytest.mark.sampled
 @pytest.mark.parametrize("after_s", [0.05, 0.1, 0.15, 0.2])
 def test_no_job_of_a_long_pipeline_is_announced_without_its_data(cluster: SimCluster, after_s: float) -> None:
-    jobs, queue, requests = many_jobs(cluster, SHAPES[2])
+    jobs, queue, requests = many_jobs(cluster, SHAPES[3])
     cluster.delay(HERE, SLOW, 0.02, is_one_way=True)
 
     replies = cluster.connect(HERE, QUORUM).send(*requests)

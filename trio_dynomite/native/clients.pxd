@@ -41,7 +41,6 @@ cdef enum Wait:  # the reasons for which a part waits; a number above 0 is that 
     AWAY = -1  # another node executes the requests
     ASKED = -2  # the reads are executed here, and other replicas are asked for their digests
     FETCHED = -3  # another node executes the reads, since this one has no copy
-    HELD = -6  # the requests are pushes, and begin when the client's other requests have their replies
     OF_READS = 1 << 8  # added to the number of acknowledgements, if the requests are reads
 
 cdef struct Part:
@@ -60,10 +59,6 @@ cdef class Division:
     cdef int kinds  # those of the writes that wait (`CommandSpec.write_kind`)
     cdef bytes failure  # the error of the cluster with which one of them has ended
     cdef int missing  # the number of parts that wait
-    cdef bint has_split
-    cdef Bundle held  # that of its HELD part, until it is sent
-    cdef int held_slot, held_kind  # of all these pushes; the kind is 0 if it has had none
-    cdef int skip_held(self, skipped_after) except -1
     cdef int find(self, PyObject* replica_set, int need) noexcept
     cdef int part(self, PyObject* replica_set, int need) except -2
     cdef int write(self, Client client, failure_of, list errors) except -1

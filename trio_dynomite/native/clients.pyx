@@ -106,7 +106,11 @@ cdef class Division:
         cdef const uint8_t* reply = NULL
         cdef size_t size = 0, at = 0
         cdef Py_ssize_t known = len(errors)
-        _open_parts(self, data)
+        cdef Buffer* replies
+        cdef int part
+        for part in range(len(self.lists)):
+            replies = &(<PackedList>self.lists[part]).buffer
+            data[part] = Packed(replies.data, replies.data + replies.size)
         while at < self.order.size:
             if self.order.data[at] == SPLIT:
                 at = self._join(at + 1, data, &client.out, failure_of, errors)
@@ -124,32 +128,10 @@ cdef class Division:
             client.session.send_failures(written)
         return 0
 
-    cdef int skip_held(self, skipped_after) except -1:
-        """Refuse the held pushes that follow a failed write. All other parts have their replies."""
-        cdef Packed[PARTS_MAX] data
-        cdef Portion* portion = <Portion*>self.held.portions.data
-        cdef const uint8_t* reply = NULL
-        cdef size_t size = 0, at
-        cdef int part, skipped = 0
-        _open_parts(self, data)
-        for at in range(self.order.size):
-            part = self.order.data[at]
-            if part == portion.part and self.failure is not None:
-                self.order.data[at] = self.part(NULL, HELD)
-                self.lists[self.order.data[at]].extend([skipped_after(self.failure)])
-                skipped += 1
-            elif part != portion.part and read_bytes(&data[part], &reply, &size) and size and reply[0] == c"-":
-                self._note_error(part, reply, size)
-        if skipped:
-            portion.count -= skipped
-            requests, self.held.requests = self.held.requests, PackedList()
-            self.held.requests.extend(list(requests)[:portion.count])
-        return 0
-
     cdef int _note_error(self, int part, const uint8_t* reply, size_t size) except -1:
         """Keep an error if it is one of the cluster, in a part with writes."""
         cdef int need = self.parts[part].need
-        if (need == AWAY or need == HELD or 0 < need < OF_READS) and is_failure(reply[:size]):
+        if (need == AWAY or 0 < need < OF_READS) and is_failure(reply[:size]):
             self.failure = reply[:size]
         return 0
 
@@ -198,15 +180,6 @@ cdef class Division:
                 one.at += length + 2
             add(out, start, one.at - start)
         return at
-
-
-cdef void _open_parts(Division division, Packed* data) noexcept:
-    """Point to the replies of each part."""
-    cdef Buffer* replies
-    cdef int part
-    for part in range(len(division.lists)):
-        replies = &(<PackedList>division.lists[part]).buffer
-        data[part] = Packed(replies.data, replies.data + replies.size)
 
 
 cdef int64_t _read_head(Packed* reply) except -2:
@@ -283,8 +256,8 @@ cdef class Bundle:
 
     @property
     def is_away(self) -> bool:
-        """Whether the primary has yet to execute the requests. Unless they were held, that is another node."""
-        return self.need == AWAY or self.need == HELD
+        """Whether another node, the primary, executes the requests."""
+        return self.need == AWAY
 
     @property
     def is_fetched(self) -> bool:

@@ -28,7 +28,6 @@ cdef class Core:
     cdef public double read_chance  # `repair.read_chance`
     cdef readonly list sampled  # the keys of each read that chance has chosen
     cdef public object script_announces  # `announcements.of_script`, for the arguments that nodes run
-    cdef public object skipped_after  # takes a write's error, and returns that of a push behind it
     cdef public object shortcut  # `shortcuts.answer`
     cdef public object may_answer  # that of `LeasedReads`
     cdef uint64_t runs  # how often it has begun to serve a client's bytes
@@ -65,8 +64,6 @@ cdef class Core:
     cdef int _queue(self, Client client) except -1
     cdef int _need(self, Client client, ReplicaSet replica_set, Request* request) except? -100
     cdef bint _announces_too_early(self, ReplicaSet replica_set) except -1
-    cdef bint _may_hold(self, Client client, Request* request) except -1
-    cdef int _need_behind_held(self, Client client, ReplicaSet replica_set, Request* request) except? -100
     cdef int _note_unanswered(self, ReplicaSet replica_set) except -1
     cdef int _need_on(self, Client client, ReplicaSet replica_set, Request* request) except? -100
     cdef int _need_of_write(self, Client client, ReplicaSet replica_set) noexcept

@@ -27,7 +27,6 @@ class Core:
     script_announces: Callable[[list[bytes]], int]
     read_chance: float
     sampled: list[list[bytes]]
-    skipped_after: Callable[[bytes], bytes]
     shortcut: Callable[[Any, Client, list[bytes]], bytes | None]
     may_answer: Callable[[Any], bool]
     bundles: list[Bundle]

@@ -17,8 +17,7 @@ from libc.stdint cimport int64_t, uint8_t, uint64_t
 from trio_dynomite.native.buffers cimport Buffer, Packed, add, emptied, pack_bytes, release, skip
 from trio_dynomite.native.cells cimport is_native
 from trio_dynomite.native.clients cimport (
-    ASKED, AWAY, FETCHED, HELD, LONG_BYTES, OF_READS, PARTS_MAX, SPLIT, Bundle, Client, Division, Part, Portion,
-    ReplicaSet,
+    ASKED, AWAY, FETCHED, LONG_BYTES, OF_READS, PARTS_MAX, SPLIT, Bundle, Client, Division, Part, Portion, ReplicaSet,
 )
 from trio_dynomite.native.commands cimport ARRAY
 from trio_dynomite.native.items cimport META_GET, ONE, OTHER, SEVERAL, UNHEARD, Item, read_item
@@ -411,12 +410,8 @@ cdef class Core:
             return DECLINED  # a pause holds PFCOUNT, too
         if client.division is not None and len(client.division.lists) > PARTS_MAX - 2:
             return LATER
-        if client.division is not None and client.division.held_kind:
-            return _unless_often(client, request, self._need_behind_held(client, replica_set, request))
         if self.unanswered and command.writes and self._announces_too_early(replica_set):
-            if self._may_hold(client, request) and self._writes_after(request):
-                return HELD
-            return _unless_often(client, request, LATER)
+            return _later_unless_often(client, command)
         if replica_set is self.placer.several:
             return self._need_of_pieces(client, request) if command.many else DECLINED
         return self._need_on(client, replica_set, request)
@@ -438,23 +433,6 @@ cdef class Core:
         if replica_set is not self.unanswered_replica_set:
             return True
         return announces & (_TO_STREAM | _MESSAGE) and replica_set.is_away
-
-    cdef bint _may_hold(self, Client client, Request* request) except -1:
-        """Whether a push can wait in a bundle, so that later writes to other slots need not wait behind it."""
-        cdef Command command = <Command>request.command
-        cdef Division division = client.division
-        if division is None or not division.missing or division.has_split or len(division.lists) > PARTS_MAX - 4:
-            return False
-        return command.writes and command.form == REGULAR and command.has_one_key and command.is_quick
-
-    cdef int _need_behind_held(self, Client client, ReplicaSet replica_set, Request* request) except? -100:
-        cdef Division division = client.division
-        cdef int announces = (<Command>request.command).announces
-        if division.held is None or not self._may_hold(client, request):
-            return LATER
-        if request.slot != division.held_slot:
-            return LATER if announces else self._need_on(client, replica_set, request)
-        return HELD if announces == division.held_kind and replica_set.owner is division.held.replica_set else LATER
 
     cdef int _note_unanswered(self, ReplicaSet replica_set) except -1:
         """Note that the reply to the placed write comes later."""
@@ -556,9 +534,7 @@ cdef class Core:
         if need < 0:
             pack_request(&bundle.requests.buffer, request)
             bundle.requests.count += 1
-            if need == HELD:
-                client.division.held_slot, client.division.held_kind = request.slot, command.announces
-            elif need == ASKED:
+            if need == ASKED:
                 client.division.size += self._size_of(request)
             return 0
         first = replica_set.batch_size()
@@ -680,7 +656,6 @@ cdef class Core:
         cdef Place place
         if client.division is None:
             client.division = Division()
-        client.division.has_split = True
         add(&client.division.order, head, sizeof(head))
         add(&client.division.order, &self.piece_of[1], keys)
         one.command, one.args[0], one.sizes[0] = request.command, request.args[0], request.sizes[0]
@@ -706,13 +681,10 @@ cdef class Core:
         cdef Bundle bundle, found = None
         cdef uint8_t at = <uint8_t>part
         cdef list bundles = replica_set.bundles if need > 0 else self.bundles
-        if need == HELD:
-            found = client.division.held = client.division.held or Bundle(self, replica_set.owner, need, client)
-        else:
-            for bundle in bundles:
-                if bundle.takes(replica_set, need, client):
-                    found = bundle
-                    break
+        for bundle in bundles:
+            if bundle.takes(replica_set, need, client):
+                found = bundle
+                break
         if found is None:
             found = Bundle(self, replica_set.owner, need, client)
             bundles.append(found)
@@ -829,13 +801,6 @@ cdef class Core:
         if division is None:
             return 0
         division.missing -= 1
-        if division.missing == 1 and division.held is not None:
-            division.skip_held(self.skipped_after)
-            if division.held.requests.count and not client.is_closed:
-                self.bundles.append(division.held)
-            else:
-                division.missing = 0
-            division.held = None
         return 0 if division.missing else self._complete(client)
 
     cdef int _complete(self, Client client) except -1:
@@ -923,11 +888,10 @@ cdef inline bint _is_here(Core core, Request* request, int slot, int at) except 
     return is_native(body) or not (_uses_elements(core, request) and is_on_disk(value if body is None else body))
 
 
-cdef int _unless_often(Client client, Request* request, int need) noexcept:
+cdef int _later_unless_often(Client client, Command command) noexcept:
     """Leave a pipeline that waits for push after push to Python, which may run it as a transaction."""
-    cdef Command command = <Command>request.command
-    if need != LATER or command.runs_script or command.form != REGULAR or client.write_level != DC_QUORUM:
-        return need
+    if command.runs_script or command.form != REGULAR or client.write_level != DC_QUORUM:
+        return LATER
     client.waits += 1
     return LATER if client.waits < WAITS_MAX else DECLINED
 

@@ -30,7 +30,7 @@ from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.commands.table import find, lookup
 from trio_dynomite.coordinator.forwarding.bundles import Bundles
 from trio_dynomite.coordinator.multi_key.scatter import failure_of
-from trio_dynomite.coordinator.requests.announcements import of_script, refusal_after
+from trio_dynomite.coordinator.requests.announcements import of_script
 from trio_dynomite.coordinator.requests.internal_commands import (
     INTERNAL,
     RUNS_SCRIPTS,
@@ -42,7 +42,6 @@ from trio_dynomite.coordinator.requests.primary_reads import compares_first
 from trio_dynomite.data.databases import MARK, prefix_of
 from trio_dynomite.errors import CommandError
 from trio_dynomite.native import why_missing
-from trio_dynomite.protocol import replies
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.protocol.requests import ARGUMENT_BYTES
 from trio_dynomite.server.core_commands import NAME_DATABASES, core_commands, is_on_keys
@@ -438,7 +437,6 @@ def native_server(server: Server) -> NativeServer | None:
     routing = coordinator.homes.routing
     routing.on_change.append(lambda: placer.set_homes(_rules_for_core(routing)))
     placer.set_homes(_rules_for_core(routing))
-    core.skipped_after = lambda failure: replies.error(refusal_after(failure))
     core.may_answer = coordinator.quorums.leased.may_answer
     core.script_announces = partial(of_script, coordinator.router)
     core.read_chance = (

@@ -2,9 +2,8 @@
 
 Another client acts on an **announcement**, so what was written before must be readable by then. Requests on
 different replica sets run in parallel, so an announcement waits until the earlier writes have their replies.
-If one of them fails, it is refused (`server/skipping.py`). The native core lets later writes to other slots
-pass a push that waits. So a pipeline that stores and pushes jobs in turns takes two round trips. One that
-would still wait very often runs as a transaction (`pipelines.py`).
+If one of them fails, it is refused (`server/skipping.py`). A pipeline that would wait very often runs as a
+transaction (`pipelines.py`).
 """
 
 from __future__ import annotations
