@@ -275,7 +275,7 @@ def test_native_core_still_runs_commands_on_keys_that_a_feature_does_not_concern
 
 @pytest.mark.usefixtures("few_slots")
 @pytest.mark.parametrize(("other_writes", "result"), [("SET b 5", b"*1\r\n:2\r\n"), ("SET a 5", b"*-1\r\n")])
-def test_native_core_runs_a_watch_cycle_up_to_its_exec(other_writes: str, result: bytes) -> None:
+def test_native_core_runs_a_watch_cycle(other_writes: str, result: bytes) -> None:
     subject = NativeSubject(True)
     other, wire = subject.connect(), subject.connect()
     asked(subject, other, "SET a 1")

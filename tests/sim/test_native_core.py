@@ -9,6 +9,7 @@ from trio_dynomite.testing.sim_client import ErrorReply
 from trio_dynomite.testing.sim_cluster import QUORUM, SimCluster
 
 ONE = "DC_ONE"
+ONE_RACK = {"cluster.primaries": "one rack"}
 KEYS = [f"k{number}" for number in range(12)]
 
 
@@ -161,3 +162,34 @@ def test_read_in_the_native_core_triggers_background_read_repair() -> None:
     assert asked(cluster, ONE, "EXISTS " + " ".join(KEYS)) == [0]
     assert asked(cluster, ONE, "EXISTS " + " ".join(KEYS)) == [len(KEYS)]
     assert in_python(cluster) == 0
+
+
+@pytest.mark.parametrize("storage", ["memory", "rocksdb"])
+@pytest.mark.parametrize("ending", [["MULTI", "INCR n", "EXEC"], ["MULTI;INCR n;EXEC"]])
+def test_core_runs_an_exec_behind_watch_unless_the_key_has_changed(storage: Any, ending: list[str]) -> None:
+    cluster = SimCluster.started(storage=storage, settings=ONE_RACK)
+    client = cluster.connect("a1")
+
+    def cycle(between: str) -> Any:
+        client.ask("WATCH k")
+        cluster.ask("a1", between)
+        return [client.ask(*piece.split(";")) for piece in ending][-1]
+
+    cluster.wait(1.0)
+    cycle("SET other 1")  # it fetches the records
+    cycle("GET k")  # it renews the lease
+    before = in_python(cluster)
+
+    assert (cycle("SET other 2"), in_python(cluster), calls(cluster.info("a1"), "incr")) == ([3], before, 3)
+    assert (cycle("SET k 1"), cycle("DEL k"), cycle("GET k")) == (None, None, [4])
+    assert cluster.ask("b1", "GET n") == "4"
+
+
+def test_core_forwards_a_transaction_that_came_in_pieces() -> None:
+    cluster = SimCluster.started()
+    cluster.wait(1.0)
+    client, key = cluster.connect("a1"), cluster.key_of("b1")
+
+    replies = [client.ask(one) for one in ("MULTI", f"RPUSH {key} a b", f"LPOP {key}", "EXEC", f"LLEN {key}")]
+
+    assert (replies, in_python(cluster)) == (["OK", "QUEUED", "QUEUED", [2, "a"], 1], 0)

@@ -9,6 +9,7 @@ from trio_dynomite.native.keyspace cimport Keyspace
 from trio_dynomite.native.placing cimport Placer
 from trio_dynomite.native.requests cimport ARGUMENTS_MAX, Request
 from trio_dynomite.native.running cimport Runner
+from trio_dynomite.native.table cimport Command
 from trio_dynomite.native.tallies cimport Tallies
 
 cdef class Core:
@@ -28,7 +29,7 @@ cdef class Core:
     cdef public double read_chance  # `repair.read_chance`
     cdef readonly list sampled  # the keys of each read that chance has chosen
     cdef public object script_announces  # `announcements.of_script`, for the arguments that nodes run
-    cdef public object shortcut  # `shortcuts.answer`
+    cdef public object shortcuts  # `server/shortcuts.py`
     cdef public object may_answer  # that of `LeasedReads`
     cdef uint64_t runs  # how often it has begun to serve a client's bytes
     cdef int unanswered  # the kinds of the writes that wait, among the bytes that are being served
@@ -61,7 +62,7 @@ cdef class Core:
     cdef const uint8_t* _fetch(self, Client client, Request* request, list missing) except NULL
     cdef bint _waits_to_write(self, Client client, ReplicaSet replica_set, Request* request) except -1
     cdef list _missing(self, Request* request, list missing)
-    cdef int _queue(self, Client client) except -1
+    cdef int _queue(self, Client client, Command asked) except -1
     cdef int _need(self, Client client, ReplicaSet replica_set, Request* request) except? -100
     cdef bint _announces_too_early(self, ReplicaSet replica_set) except -1
     cdef int _note_unanswered(self, ReplicaSet replica_set) except -1

@@ -1,6 +1,7 @@
 """The class of `core.pyx` that Python code uses."""
 
 from collections.abc import Callable
+from types import ModuleType
 from typing import Any
 
 from trio_dynomite.native.clients import Bundle, Client, ReplicaSet
@@ -27,7 +28,7 @@ class Core:
     script_announces: Callable[[list[bytes]], int]
     read_chance: float
     sampled: list[list[bytes]]
-    shortcut: Callable[[Any, Client, list[bytes]], bytes | None]
+    shortcuts: ModuleType
     may_answer: Callable[[Any], bool]
     bundles: list[Bundle]
     resumed: list[Client]

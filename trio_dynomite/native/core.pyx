@@ -206,7 +206,7 @@ cdef class Core:
         cdef ReplicaSet replica_set
         cdef Command asked
         cdef int need = DECLINED
-        cdef bint is_alone, may_block
+        cdef bint is_alone, is_transaction, may_block
         cdef Item item = ONE
         cdef size_t wanted = 0
         cdef const uint8_t* fetched = data + size  # the records of the requests up to here were asked for
@@ -228,23 +228,26 @@ cdef class Core:
             elif not read_request(at, self.end, &request):
                 wanted = 0 if client.is_queueing else self.placer.wanted(at, self.end)  # Python looks for its EXEC
                 break
-            if not client.is_queueing:
+            if client.is_queueing:
+                asked = self.placer.commands.find(&request)
+            else:
                 replica_set = (
                     self.placer.place_items(client, &request) if item == SEVERAL
                     else self.placer.place(client, &request)
                 )
-            asked = self.placer.asked
-            if client.is_queueing or _is_for_session(asked, &request, self.end):
+                asked = self.placer.asked
+            is_transaction = asked is not None and asked.form == (EXEC if client.is_queueing else MULTI)
+            if _is_for_session(client, asked, &request, self.end):
                 if tallies.number:
                     tallies.lap(client, lap if tallies.number == 1 else NULL, at - lap)
-                if not _answer_in_session(self, client, at, &request):
+                if not _answer_in_session(self, client, asked, at, &request):
                     break
                 at = lap = request.end
                 continue
-            if asked is not None and asked.form == MULTI:
-                replica_set = self.placer.place_transaction(client, &request, self.end)
+            if is_transaction:
+                replica_set = _place_transaction(self, client, &request)
             may_block = replica_set is None and asked is not None and asked.find_keys != NULL
-            if may_block:
+            if may_block and self.runner.cache is None:
                 replica_set = self.placer.place_pop(client, &request)
             if self.is_congested and replica_set is not None and self._waits_to_write(client, replica_set, &request):
                 break
@@ -258,8 +261,12 @@ cdef class Core:
                 continue
             if replica_set is None:
                 need = 0 if _is_ping(client, asked, &request) else DECLINED
+            elif is_transaction and (client.is_watching or client.is_queueing):
+                need = _take_over_transaction(self, client, replica_set, &request)
             elif client.is_watching or client.is_tracking:
                 need = _need_in_mode(self, client, asked, replica_set, &request)
+            elif may_block and not self.placer.can_pop(&request):
+                need = DECLINED
             elif item == ONE:
                 need = self._need(client, replica_set, &request)
                 need = DECLINED if may_block and need == AWAY else need
@@ -273,8 +280,8 @@ cdef class Core:
                 lap = at
             tallies.count(asked)
             client.last = asked
-            if asked.form == MULTI:
-                self._queue(client)
+            if is_transaction:
+                self._queue(client, asked)
             if need and (<Command>request.command).writes:
                 self._note_unanswered(replica_set)  # before it runs: a transaction places its commands again
             if replica_set is None:
@@ -294,7 +301,10 @@ cdef class Core:
                 _remember(client, &request)
             at = request.end
             if is_alone:
-                tallies.lap(client, lap, at - lap)
+                if asked.form == EXEC:
+                    _lap_of_exec(self, client)
+                else:
+                    tallies.lap(client, lap, at - lap)
                 lap = at
                 self._keep_time(tallies.lap_ns)
         if tallies.number:
@@ -387,13 +397,16 @@ cdef class Core:
             client.is_waiting = client.has_fetched = self.runner.has_news = True
         return at
 
-    cdef int _queue(self, Client client) except -1:
-        """Answer MULTI and the commands of the transaction that was placed, and count them."""
+    cdef int _queue(self, Client client, Command asked) except -1:
+        """Count the commands of the transaction that was placed. If it came whole, answer MULTI and them."""
         cdef Command command
+        for command in self.placer.queued:
+            self.tallies.count(command)
+        if asked.form == EXEC:
+            return 0
         self._say(client, b"+OK\r\n", 5)
         for command in self.placer.queued:
             self._say(client, b"+QUEUED\r\n", 9)
-            self.tallies.count(command)
         client.last = self.placer.commands.exec
         return self.tallies.count(client.last)
 

@@ -2,15 +2,14 @@
 #
 # Their state stays in their sessions. So Python can take over at any request, and the core only calls it.
 
-cdef bint _answer_in_session(Core core, Client client, const uint8_t* at, Request* request) except -1:
+cdef bint _answer_in_session(Core core, Client client, Command command, const uint8_t* at, Request* request) except -1:
     """Let the session answer the request at `at` now (`server/shortcuts.py`). Return False if it cannot."""
-    cdef Command command = core.placer.commands.find(request)
     cdef Tallies tallies = core.tallies
     cdef bint is_queued = client.is_queueing
     if command is None or client.division is not None or not core.placer.is_within_limits(request):
         return False
     core.runner.to_python()
-    cdef bytes reply = core.shortcut(client.session, client, arguments_of(request))
+    cdef bytes reply = core.shortcuts.answer(client.session, client, arguments_of(request))
     if reply is None:
         return False
     add(&client.out, <const char*>reply, len(reply))
@@ -23,9 +22,43 @@ cdef bint _answer_in_session(Core core, Client client, const uint8_t* at, Reques
     return True
 
 
-cdef inline bint _is_for_session(Command asked, Request* request, const uint8_t* end) noexcept:
+cdef inline bint _is_for_session(Client client, Command asked, Request* request, const uint8_t* end) noexcept:
     """Whether a request is one of `_answer_in_session`. MULTI is, if its commands have yet to come."""
+    if client.is_queueing:
+        return asked is None or asked.form != EXEC
     return asked is not None and (asked.form == SESSION or (asked.form == MULTI and request.end == end))
+
+
+cdef ReplicaSet _place_transaction(Core core, Client client, Request* request):
+    """Place the transaction of a MULTI that has all its commands behind it, or that of an EXEC."""
+    if not (client.is_watching or client.is_queueing):
+        return core.placer.place_transaction(client, request, core.end, ())
+    if client.division is not None or not core.shortcuts.may_execute(client.session):
+        return None
+    watched = client.session.watched
+    if watched and core.runner.cache is not None:
+        return None  # only Python waits for a storage server to tell the versions
+    if client.is_queueing:
+        return core.placer.place_queued(client, request, client.session.transaction.requests, watched)
+    return core.placer.place_transaction(client, request, core.end, watched)
+
+
+cdef int _take_over_transaction(Core core, Client client, ReplicaSet replica_set, Request* request) except? -100:
+    """As `Core._need`, for a transaction of which the session has a part. Unless it is declined, it must be taken.
+
+    Watched keys are checked here, so it must run here and now. Python answers if one has changed."""
+    cdef int need = core._need(client, replica_set, request)
+    if need == DECLINED or need == LATER or (need == AWAY and client.session.watched):
+        return DECLINED
+    core.runner.to_python()
+    return need if core.shortcuts.hand_over(client.session, client) else DECLINED
+
+
+cdef int _lap_of_exec(Core core, Client client) except -1:
+    """End the lap of a transaction that came in pieces. Its requests were counted as they came."""
+    cdef int queued = core.tallies.number - 1
+    core.tallies.lap(client, core.placer.spelled.data, core.placer.spelled.size)
+    return core.tallies.count_requests(client, -queued)
 
 
 cdef int _need_in_mode(Core core, Client client, Command asked, ReplicaSet replica_set, Request* request) except? -100:

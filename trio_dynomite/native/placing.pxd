@@ -26,9 +26,11 @@ cdef class Placer:
     cdef Buffer names  # those of the last request's keys, if its client is in a numbered database
     cdef list queued  # the commands of the last transaction
     cdef Buffer queue, queued_keys
+    cdef Buffer spelled  # the requests of the last one that came in pieces, as a client sends them
 
     cdef ReplicaSet place(self, Client client, Request* request)
     cdef ReplicaSet place_pop(self, Client client, Request* request)
+    cdef bint can_pop(self, Request* request) except -1
     cdef ReplicaSet _place_keys(self, Client client, Request* request)
     cdef bint _is_known_script(self, Client client, Request* request) except -1
     cdef ReplicaSet place_items(self, Client client, Request* request)
@@ -41,7 +43,8 @@ cdef class Placer:
     cdef int _name_keys(self, Client client, Request* request) except -1
     cdef int _prepare(self, Client client, Request* request) except -1
     cdef ReplicaSet _replica_set_of_keys(self, Request* request)
-    cdef ReplicaSet place_transaction(self, Client client, Request* request, const uint8_t* end)
+    cdef ReplicaSet place_queued(self, Client client, Request* request, list requests, watched)
+    cdef ReplicaSet place_transaction(self, Client client, Request* request, const uint8_t* end, watched)
     cdef ReplicaSet _check_transaction(self, Request* request)
 
 cdef int open_transaction(Request* request, Packed* commands) noexcept nogil

@@ -9,7 +9,9 @@ from cpython.object cimport PyObject
 from libc.stdint cimport int64_t, uint8_t, uint32_t
 from libc.string cimport memcmp, memcpy
 
-from trio_dynomite.native.buffers cimport Packed, add, extend, pack_bytes, read_array, read_bytes, release
+from trio_dynomite.native.buffers cimport (
+    Packed, add, add_array, add_bulk, emptied, extend, pack_bytes, read_array, read_bytes, release,
+)
 from trio_dynomite.native.clients cimport Client, ReplicaSet
 from trio_dynomite.native.collections cimport BLOCKING, IMMEDIATE, UNKNOWN, Shape, can_take
 from trio_dynomite.native.keys cimport mark_size
@@ -47,6 +49,7 @@ cdef class Placer:
         release(&self.names)
         release(&self.queue)
         release(&self.queued_keys)
+        release(&self.spelled)
 
     def set_ring(self, Ring ring not None, list replica_sets not None) -> None:
         """Use a new ring, whose indexes refer to these replica sets."""
@@ -107,26 +110,29 @@ cdef class Placer:
         return self._replica_set_of_keys(request) if client is None or self._name_keys(client, request) else None
 
     cdef ReplicaSet place_pop(self, Client client, Request* request):
-        """Place a blocking request that `place` has left, if it can take something here now, and passes no other."""
-        cdef Keyspace keyspace = self.keyspace
-        cdef bint can_run = False
-        cdef Place place
+        """Place a blocking request that `place` has left, if it would run here and pass no other."""
         cdef int at
-        if client.rights is not None or keyspace.table.source is not None or not self.is_within_limits(request):
-            return None
-        if keyspace.usage is not None and keyspace.usage.excess() > 0:
-            return None  # the key might be evicted first
-        if self.asked.find_keys(request) != BLOCKING:
+        if client.rights is not None or not self.is_within_limits(request) or self.asked.find_keys(request) != BLOCKING:
             return None
         cdef ReplicaSet replica_set = self._unless_abroad(self._place_keys(client, request), client, request)
-        if replica_set is None or replica_set is self.several or replica_set.is_away:
+        if replica_set is None or replica_set is self.several or not replica_set.is_ready():
             return None
         for at in range(request.first, request.last + 1):
-            if keyspace.is_awaited(request.args[at], request.sizes[at]):
+            if self.keyspace.is_awaited(request.args[at], request.sizes[at]):
                 return None
+        return replica_set
+
+    cdef bint can_pop(self, Request* request) except -1:
+        """Whether a request of `place_pop`, whose records are here, can take something now."""
+        cdef Place place
+        cdef int at
+        if self.keyspace.usage is not None and self.keyspace.usage.excess() > 0:
+            return False  # the key might be evicted first
+        for at in range(request.first, request.last + 1):
             self.ring.locate(request.args[at], request.sizes[at], &place)
-            can_run = can_run or can_take(keyspace, place.slot, request, at)
-        return replica_set if can_run else None
+            if can_take(self.keyspace, place.slot, request, at):
+                return True
+        return False
 
     cdef bint _is_known_script(self, Client client, Request* request) except -1:
         """Find the keys of an EVALSHA for which `prepare` would decide as it has just done."""
@@ -243,9 +249,27 @@ cdef class Placer:
 
     # Transactions
 
-    cdef ReplicaSet place_transaction(self, Client client, Request* request, const uint8_t* end):
-        """Turn MULTI and the requests up to EXEC into one request, as `atomic.submit_transaction` does.
-        Return its replica set; None unless it is complete and all its keys have one replica set."""
+    cdef ReplicaSet place_queued(self, Client client, Request* request, list requests, watched):
+        """As `place_transaction`, for an EXEC whose session has queued these requests."""
+        cdef const uint8_t* end = request.end
+        cdef bytes word
+        emptied(&self.spelled)
+        for _, args in requests:
+            add_array(&self.spelled, len(<list?>args))
+            for word in <list>args:
+                add_bulk(&self.spelled, word, len(word))
+        add_array(&self.spelled, 1)
+        add_bulk(&self.spelled, request.args[0], request.sizes[0])
+        request.end = self.spelled.data
+        replica_set = self.place_transaction(client, request, self.spelled.data + self.spelled.size, watched)
+        request.end = end
+        return replica_set
+
+    cdef ReplicaSet place_transaction(self, Client client, Request* request, const uint8_t* end, watched):
+        """Turn the requests behind this one, up to EXEC, into one request, as `atomic.submit_transaction` does.
+        Return its replica set; None unless it is complete and all its keys have one replica set.
+
+        The `watched` names count as its keys, but it does not check their versions."""
         cdef Request one
         cdef ReplicaSet replica_set = None, its
         cdef int at, keys = 0
@@ -256,6 +280,11 @@ cdef class Placer:
             return None
         self.queued, self.queue.size, self.queued_keys.size = [], 0, 0
         add(&self.queue, b"\x92\x90\xdc\0\0", 5)  # no watched keys, and room for the number of commands
+        if len(watched) + 2 > ARGUMENTS_MAX:
+            return None
+        for name in watched:
+            pack_bytes(&self.queued_keys, <bytes?>name, len(name))
+            keys += 1
         one.end = request.end
         while True:
             if not read_request(one.end, end, &one):
@@ -292,6 +321,8 @@ cdef class Placer:
         data = Packed(self.queued_keys.data, self.queued_keys.data + self.queued_keys.size)
         for at in range(2, request.count):
             read_bytes(&data, &request.args[at], &request.sizes[at])
+        if watched and self._replica_set_of_keys(request) is not replica_set:
+            return None
         return self._unless_abroad(replica_set, client, request)
 
     cdef ReplicaSet _check_transaction(self, Request* request):

@@ -130,10 +130,10 @@ cdef class Tallies:
         errors, self.errors = self.errors, []
         return errors
 
-    def take_waits(self) -> tuple[list[int], float]:
-        """Return the number of requests by waiting time, and the sum in seconds."""
+    def take_waits(self) -> tuple[dict[int, int], float]:
+        """Return the number of requests in each bucket that has any, and the sum in seconds."""
         cdef int at
-        found = [self.waits[at] for at in range(BUCKETS)], self.waited_ns / 1e9
+        found = {at: self.waits[at] for at in range(BUCKETS) if self.waits[at]}, self.waited_ns / 1e9
         memset(self.waits, 0, sizeof(self.waits))
         self.waited_ns = 0
         return found

@@ -209,7 +209,7 @@ def assemble(
     report.listen(server)
     server.native = native_server(server)
     if server.native is not None:
-        server.native.core.shortcut = shortcuts.answer
+        server.native.core.shortcuts = shortcuts
     gossip = make_gossip(
         Member.of(coordinator.node, now_ms, coordinator.own.state),
         [Member.of(peer.node, 0) for peer in roster.peers.values()],

@@ -61,7 +61,7 @@ from trio_dynomite.server.pubsub import NONE, Subscriptions
 from trio_dynomite.server.reserve import Reserve
 from trio_dynomite.server.skipping import Skipping
 from trio_dynomite.server.tracking import Tracking
-from trio_dynomite.server.transaction import Transaction, databases_of
+from trio_dynomite.server.transaction import LONG_BYTES, Transaction, databases_of
 
 if TYPE_CHECKING:
     from trio_dynomite.access.user import User
@@ -79,8 +79,6 @@ _ERROR = ord("-")
 _SHORT = 32
 """Shorter replies are no errors of the cluster, and are not counted: the 64 KB of commands that a turn reads
 cannot make too many of them."""
-_LONG_TRANSACTION = 1 << 16
-"""Bytes of memory."""
 _find_end_of_transaction = re.compile(rb"\*1\r\n\$(?:4\r\nexec|7\r\ndiscard)\r\n", re.IGNORECASE).search
 
 
@@ -268,11 +266,11 @@ class Session(Paced):
 
     def lacks_reserve(self, size: int) -> bool:
         """Whether a transaction of this size is long, but the native loop would send its replies at once."""
-        return size > _LONG_TRANSACTION and not isinstance(self.pipe, Reserve)
+        return size > LONG_BYTES and not isinstance(self.pipe, Reserve)
 
     @property
     def _has_long_transaction(self) -> bool:
-        return self.transaction is not None and self.transaction.size > _LONG_TRANSACTION
+        return self.transaction is not None and self.transaction.size > LONG_BYTES
 
     def _skip_behind(self, error: bytes) -> None:
         kinds = self.unanswered.kinds | (0 if self.skipping is None else self.skipping.kinds)
@@ -481,7 +479,7 @@ class Session(Paced):
         A large transaction may outlast the client's timeout, and some clients would send it again. So the
         unsent replies are spread over its EXEC, unless some from before MULTI may still depend on storage."""
         queued = self.transaction
-        if queued is not None and queued.size > _LONG_TRANSACTION and args[0].lower() == b"exec":
+        if queued is not None and queued.size > LONG_BYTES and args[0].lower() == b"exec":
             self._send_replies(out, [])
             out.clear()
             self._release_reserve()

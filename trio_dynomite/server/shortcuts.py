@@ -1,7 +1,8 @@
 """Commands on a session that the native core has answered between its own requests, which saves them a turn.
 
-These are WATCH, UNWATCH, PUBLISH, and a transaction that arrives in pieces, up to its EXEC. Only what needs
-no other node and cannot fail is answered here. Anything else changes nothing, and takes the usual way.
+These are WATCH, UNWATCH, PUBLISH, and a transaction that arrives in pieces. Only what needs no other node and
+cannot fail is answered here. Anything else changes nothing, and takes the usual way. At EXEC, the core takes
+the transaction from the session, and runs it like one that has arrived whole.
 """
 
 from __future__ import annotations
@@ -11,30 +12,56 @@ from typing import TYPE_CHECKING
 
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.coordinator.requests.internal_commands import VERSIONS
-from trio_dynomite.coordinator.requests.versions import version
-from trio_dynomite.errors import CommandError
+from trio_dynomite.coordinator.requests.versions import has_changed, version
+from trio_dynomite.errors import CommandError, UnreadableError
 from trio_dynomite.protocol.replies import OK, QUEUED, integer
 from trio_dynomite.server.answers import transaction
 from trio_dynomite.server.core_commands import is_on_keys
 from trio_dynomite.server.modes import MONITORED, MULTI, PAUSED
+from trio_dynomite.server.transaction import LONG_BYTES, discard
 
 if TYPE_CHECKING:
     from trio_dynomite.native.clients import Client
     from trio_dynomite.server.session import Session
 
+_SPECIAL, _OBSERVED = ~MULTI, MONITORED | PAUSED
+
 
 def answer(session: Session, client: Client, args: list[bytes]) -> bytes | None:
     """Return the reply to a request, or None if it must take the usual way."""
-    if session.modes & ~MULTI or session.server.modes & (MONITORED | PAUSED):
+    if session.modes & _SPECIAL or session.server.modes & _OBSERVED:
         return None
     try:
         if session.transaction is not None:
             return _queue(session, args)
         reply = _ANSWERS[args[0].lower()](session, args)
-    except CommandError:
+    except (CommandError, UnreadableError):
         return None
     session.describe_modes(client)
     return reply
+
+
+def may_execute(session: Session) -> bool:
+    """Whether the core may run the session's transaction, if its keys and commands allow that."""
+    if session.modes & _SPECIAL or session.server.modes & _OBSERVED:
+        return False
+    queued = session.transaction
+    is_usual = queued is None or not (queued.is_dirty or queued.size > LONG_BYTES)
+    return is_usual and transaction.UNSEEN not in session.watched.values()
+
+
+def hand_over(session: Session, client: Client) -> bool:
+    """End the transaction in the session, since the core runs it now. False: a watched key has changed."""
+    keyspace = session.server.coordinator.keyspace
+    try:
+        for key, seen in session.watched.items():
+            if has_changed(keyspace, key, seen):
+                return False
+    except UnreadableError:
+        return False
+    discard(session)
+    client.is_watching = client.is_queueing = False
+    return True
 
 
 def _queue(session: Session, args: list[bytes]) -> bytes | None:
@@ -54,7 +81,7 @@ def _queue(session: Session, args: list[bytes]) -> bytes | None:
 def _watch(session: Session, args: list[bytes]) -> bytes | None:
     coordinator, level = session.server.coordinator, session.write_level
     keys, keyspace = transaction.unwatched(session, args), coordinator.keyspace
-    if keyspace.wants_events or not (keyspace.store.capabilities.is_in_memory and keys):
+    if keyspace.wants_events or keyspace.store.capabilities.is_remote or not keys:
         return None
     router = session.server.homes.router(session, [VERSIONS], keys)
     replica_sets = router.table.of_keys(keys)
@@ -62,10 +89,10 @@ def _watch(session: Session, args: list[bytes]) -> bytes | None:
         is_current = one.acks[level] == 0 or coordinator.quorums.is_leased(one, VERSIONS, level)
         if not (one.is_ready and is_current):
             return None
-    if not coordinator.router.are_free(keys):
+    if not (coordinator.router.are_free(keys) and keyspace.store.when_here(keys, lambda: None)):
         return None
-    session.lanes.watch(replica_sets)
     transaction.note_versions(session, keys, [version(keyspace, key) for key in keys])
+    session.lanes.watch(replica_sets)
     return OK
 
 

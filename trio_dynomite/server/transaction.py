@@ -55,6 +55,8 @@ if TYPE_CHECKING:
 
 AT_ONCE = frozenset(["multi", "exec", "discard", "watch", "quit", "reset"])
 """Commands that are not queued after MULTI."""
+LONG_BYTES = 1 << 16
+"""The EXEC of a larger transaction may outlast its client's timeout (`reserve.py`)."""
 _WITH_SOURCE = {"evalsha": b"eval", "evalsha_ro": b"eval_ro"}
 _CALLS = ("fcall", "fcall_ro")
 _CHANGES = frozenset([f"function|{name}" for name in ("delete", "flush", "load", "restore")])

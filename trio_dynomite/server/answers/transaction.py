@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from trio_dynomite.server.listings import Request
     from trio_dynomite.server.session import Session
 
-_UNSEEN = -1
+UNSEEN = -1
 """In place of the version of a key whose WATCH has failed. Many clients do not look at that reply."""
 
 
@@ -41,7 +41,7 @@ def exec_(session: Session, args: list[bytes]) -> bytes | None:
     queued = transaction.discard(session)
     if queued is None or queued.is_dirty:
         raise CommandError("EXECABORT Transaction discarded because of previous errors.")
-    if any([version == _UNSEEN for _, version in watched]):
+    if any([version == UNSEEN for _, version in watched]):
         raise CommandError("EXECABORT Transaction discarded because of: WATCH has failed")
     _show(session, [*queued.requests, (lookup(args), args)])
     return transaction.run(session, queued.requests, watched)
@@ -69,7 +69,7 @@ def watch(session: Session, args: list[bytes]) -> bytes | None:
 
     def noted(reply: bytes) -> bytes:
         if is_error(reply):
-            note_versions(session, keys, [_UNSEEN] * len(keys))
+            note_versions(session, keys, [UNSEEN] * len(keys))
             return UNCONFIRMED if reply.startswith(b"-UNKNOWN") else reply
         note_versions(session, keys, versions_in(reply))
         return OK
@@ -89,7 +89,7 @@ def watch(session: Session, args: list[bytes]) -> bytes | None:
 def unwatched(session: Session, args: list[bytes]) -> list[bytes]:
     """Return the names in a WATCH that have no version yet. Raises CommandError if they are too many."""
     names = dict.fromkeys([name_of(session.database, key) for key in args[1:]])
-    if keys := [name for name in names if session.watched.get(name, _UNSEEN) == _UNSEEN]:
+    if keys := [name for name in names if session.watched.get(name, UNSEEN) == UNSEEN]:
         refuse_too_many(session, keys)
     return keys
 

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections import deque
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 from attrs import define, field
 
@@ -103,7 +103,8 @@ class Durations:
             self.counts[bucket] += end - at
             at = end
 
-    def learn(self, counts: Sequence[int], total_s: float) -> None:
-        """Add the counts of the native core."""
-        self.counts = [ours + more for ours, more in zip(self.counts, counts, strict=True)]
+    def learn(self, counts: Mapping[int, int], total_s: float) -> None:
+        """Add the counts of the native core, by bucket."""
+        for bucket, count in counts.items():
+            self.counts[bucket] += count
         self.total_s += total_s
