@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from trio_dynomite.testing.sim_client import ErrorReply
+from trio_dynomite.testing.sim_client import DISCONNECTED, ErrorReply
 from trio_dynomite.testing.sim_cluster import QUORUM, SimCluster
 
 ONE = "DC_ONE"
@@ -193,3 +193,115 @@ def test_core_forwards_a_transaction_that_came_in_pieces() -> None:
     replies = [client.ask(one) for one in ("MULTI", f"RPUSH {key} a b", f"LPOP {key}", "EXEC", f"LLEN {key}")]
 
     assert (replies, in_python(cluster)) == (["OK", "QUEUED", "QUEUED", [2, "a"], 1], 0)
+
+
+# Pops that wait
+
+MOMENT_S = 0.002
+JOBS = {
+    "BRPOP urgent jobs 5": ("LPUSH jobs x", ["jobs", "x"]),
+    "BZPOPMIN jobs 5": ("ZADD jobs 1 x", ["jobs", "x", "1"]),
+    "BLMOVE jobs active RIGHT LEFT 0": ("LPUSH jobs x", "x"),
+    "XREADGROUP GROUP g c BLOCK 5000 STREAMS s >": ("XADD s 9-{} f v", None),
+}
+
+
+def one_primary(storage: Any = "memory") -> SimCluster:
+    cluster = SimCluster.started(storage=storage, settings=ONE_RACK)
+    cluster.wait(1.0)
+    return cluster
+
+
+def is_in_core(cluster: SimCluster) -> bool:
+    """Whether a1 has a blocked client, although Python has read no command."""
+    return cluster.info("a1")["blocked_clients"] == "1" and in_python(cluster) == 0
+
+
+@pytest.mark.parametrize("storage", ["memory", "rocksdb"])
+@pytest.mark.parametrize("pop", JOBS)
+def test_a_pop_waits_in_the_core_and_its_effect_is_replicated(pop: str, storage: str) -> None:
+    cluster, (push, wanted) = one_primary(storage), JOBS[pop]
+    cluster.ask("a1", "XGROUP CREATE s g $ MKSTREAM", "XGROUP CREATECONSUMER s g c")
+    worker, before = cluster.connect("a1"), in_python(cluster)
+
+    for number in range(3):
+        replies = worker.send(pop)
+        cluster.wait(0.02)
+        assert not replies
+        cluster.ask("a1", push.format(number))
+        cluster.wait(0.02)
+        assert replies == [wanted or [["s", [[f"9-{number}", ["f", "v"]]]]]]
+
+    assert in_python(cluster) == before
+    cluster.kill("a1")
+    assert cluster.ask("b1", "EXISTS jobs") == 0
+    assert cluster.ask("b1", "XREADGROUP GROUP g c STREAMS s >") is None
+
+
+def test_pops_of_the_core_of_python_and_of_peers_are_served_in_their_order() -> None:
+    cluster, replies = one_primary(), []
+    for node, pause_s in [("a1", 0.2), ("a1", MOMENT_S), ("b1", 0.01), ("a1", MOMENT_S)]:
+        replies.append(cluster.connect(node).send("BLPOP jobs 0"))
+        cluster.wait(pause_s)
+
+    cluster.ask("a1", "RPUSH jobs 1 2 3 4")
+    cluster.wait(0.1)
+
+    assert replies == [[["jobs", number]] for number in "1234"]
+
+
+def test_a_pop_keeps_its_timeout() -> None:
+    cluster = one_primary()
+    replies = cluster.connect("a1").send("BLPOP jobs 0.3")
+    cluster.wait(MOMENT_S)
+    assert is_in_core(cluster)
+
+    cluster.wait(0.29)
+    assert not replies
+    cluster.wait(0.07)
+    assert replies == [None]
+
+
+def test_a_client_that_leaves_before_the_quorum_leaves_its_element() -> None:
+    cluster = one_primary()
+    worker = cluster.connect("a1")
+    for replica in ("b1", "c1"):
+        cluster.delay("a1", replica, 0.01)
+    replies = worker.send("BLPOP jobs 0")
+    cluster.wait(MOMENT_S)
+    assert is_in_core(cluster)
+
+    cluster.connect("a1").send("RPUSH jobs x")
+    cluster.wait(MOMENT_S)
+    assert cluster.ask("a1", "LLEN jobs", level="DC_ONE") == 0
+    worker.close()
+    cluster.wait(0.2)
+
+    assert (replies, cluster.ask("b1", "LRANGE jobs 0 -1")) == ([DISCONNECTED], ["x"])
+
+
+def test_a_pop_without_a_quorum_is_unknown() -> None:
+    cluster = one_primary()
+    replies = cluster.connect("a1").send("BLPOP jobs 0")
+    cluster.wait(MOMENT_S)
+    assert is_in_core(cluster)
+
+    cluster.isolate("a1")
+    cluster.connect("a1").send("RPUSH jobs x")
+    cluster.wait(8)
+
+    assert [reply.split()[0] for reply in replies] == ["UNKNOWN"]
+
+
+@pytest.mark.parametrize(
+    ("command", "error"), [("CLIENT UNBLOCK {} ERROR", "UNBLOCKED"), ("ACL SETUSER default -blpop", "NOPERM")]
+)
+def test_another_client_ends_the_wait(command: str, error: str) -> None:
+    cluster = one_primary()
+    worker = cluster.connect("a1")
+    number = worker.ask("CLIENT ID")
+    replies = worker.send("BLPOP jobs 0")
+    cluster.wait(MOMENT_S)
+
+    assert cluster.ask("a1", command.format(number), "RPUSH jobs x", "LLEN jobs") == 1
+    assert [reply.split()[0] for reply in replies] == [error]

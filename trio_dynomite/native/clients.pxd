@@ -98,6 +98,7 @@ cdef class Client:
     cdef public bint is_watching, is_tracking, is_queueing, is_subscribed  # its session's modes (`modes.pxi`)
     cdef public bint has_written_abroad  # lately, so that it may have to read in another datacenter
     cdef public object remember  # takes the keys of its reads; None unless they are tracked
+    cdef public object pop  # its command that waits for an element (`server/waiting_pops.py`), or None
     cdef Buffer out
     cdef public bytes item_max  # `limits.item_size` in digits, if it is a client of memcached; else None
     cdef public object spoken  # translates errors for such a client

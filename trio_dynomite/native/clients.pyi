@@ -50,6 +50,7 @@ class Client:
     is_queueing: bool
     is_subscribed: bool
     remember: Callable[[list[bytes]], None] | None
+    pop: Any
     until_ms: float
     resp: int
     read_level: int

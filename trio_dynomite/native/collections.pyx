@@ -12,6 +12,7 @@ from libc.stdint cimport int64_t, uint8_t
 from libc.string cimport memchr, memcmp, memcpy, strlen
 
 from trio_dynomite.commands.sorted_sets.scores import text_of as text_of_score
+from trio_dynomite.errors import UnreadableError
 
 from trio_dynomite.native.body cimport (
     HASH, SET, SORTED_SET, Body, Walk, count_below, due_ms, find_live, live_count, next_cell, prefetch_packed,
@@ -328,11 +329,18 @@ cdef KeyFinder key_finder_of(bytes name) except? NULL:
     return NULL
 
 
-cdef bint can_take(Keyspace ks, int slot, Request* request, int at) except -1:
-    """Whether a BLOCKING request need not wait because of its key at an index: it gets an element, or an error."""
+cdef Supply supply_of(Keyspace ks, int slot, Request* request, int at) except? UNSURE:
+    """Return what a BLOCKING request finds at its key with this index. The elements may be on a disk."""
     cdef Key key
-    if _is(request, 0, b"xreadgroup"):
-        return _find(ks, slot, _word(request, at), A_STREAM, &key) and _has_new_entries(&key, _word(request, 2))
-    if at > 1 and (_is(request, 0, b"blmove") or _is(request, 0, b"brpoplpush")):
-        return False
-    return _find(ks, slot, _word(request, at), ANY_TYPE, &key) and key.body != NULL
+    cdef bint is_left = False, reads = _is(request, 0, b"xreadgroup"), has_sides = _is(request, 0, b"blmove")
+    if has_sides and not (_read_side(request, 3, &is_left) and _read_side(request, 4, &is_left)):
+        return UNSURE
+    if at > 1 and (has_sides or _is(request, 0, b"brpoplpush")):
+        return EMPTY
+    cdef bint is_plain = _find(ks, slot, _word(request, at), ANY_TYPE, &key)
+    if key.body == NULL:
+        return EMPTY if is_plain and not reads else UNSURE
+    wanted = "stream" if reads else "zset" if request.args[0][1] | 32 == c"z" else "list"
+    if 0 < key.expires_ms <= ks.now_ms or record_at(key.site)[1] != wanted:
+        return UNSURE
+    return _supply_of_stream(ks, &key, request) if reads else FULL

@@ -30,6 +30,7 @@ cdef class Core:
     cdef readonly list sampled  # the keys of each read that chance has chosen
     cdef public object script_announces  # `announcements.of_script`, for the arguments that nodes run
     cdef public object shortcuts  # `server/shortcuts.py`
+    cdef public object make_pop  # `waiting_pops.Pop`, with its first fields
     cdef public object may_answer  # that of `LeasedReads`
     cdef uint64_t runs  # how often it has begun to serve a client's bytes
     cdef int unanswered  # the kinds of the writes that wait, among the bytes that are being served

@@ -29,6 +29,7 @@ class Core:
     read_chance: float
     sampled: list[list[bytes]]
     shortcuts: ModuleType
+    make_pop: Callable[..., Any]
     may_answer: Callable[[Any], bool]
     bundles: list[Bundle]
     resumed: list[Client]

@@ -12,13 +12,15 @@ back. Only the core may start Python code that runs requests in between.
 
 cimport cython
 from cpython.object cimport PyObject
+from libc.math cimport INFINITY
 from libc.stdint cimport int64_t, uint8_t, uint64_t
 
-from trio_dynomite.native.buffers cimport Buffer, Packed, add, emptied, pack_bytes, release, skip
+from trio_dynomite.native.buffers cimport Buffer, Packed, add, as_bytes, emptied, pack_bytes, release, skip
 from trio_dynomite.native.cells cimport is_native
 from trio_dynomite.native.clients cimport (
     ASKED, AWAY, FETCHED, LONG_BYTES, OF_READS, PARTS_MAX, SPLIT, Bundle, Client, Division, Part, Portion, ReplicaSet,
 )
+from trio_dynomite.native.collections cimport EMPTY, FULL, UNSURE, Supply
 from trio_dynomite.native.commands cimport ARRAY
 from trio_dynomite.native.items cimport META_GET, ONE, OTHER, SEVERAL, UNHEARD, Item, read_item
 from trio_dynomite.native.keyspace cimport Keyspace
@@ -39,6 +41,7 @@ from trio_dynomite.data.containers import is_on_disk
 cdef enum:  # beside `clients.Wait`
     DECLINED = -4  # Python takes the request
     LATER = -5  # the core takes it when the client's earlier requests have their replies
+    WAITING = -6  # it is a pop that has to wait for its keys
 
 cdef enum:
     DC_QUORUM = 1
@@ -55,6 +58,7 @@ cdef int64_t _DRIFT_MS = 2
 """If the two clocks have moved apart by more, the wall clock has leapt or the machine has slept."""
 
 include "modes.pxi"
+include "pops.pxi"
 
 
 @cython.final
@@ -117,7 +121,7 @@ cdef class Core:
 
     cpdef bint may_serve(self, Client client) noexcept:
         """Whether a client's next bytes may be served before Python's turn begins."""
-        return self.is_on and client.is_free and not client.has_work()
+        return self.is_on and client.is_free and client.pop is None and not client.has_work()
 
     def serve(self, Client client not None, bytes data not None, int64_t now_ms, double mono_s) -> bool:
         """Do for bytes from any connection what the loop does for those of a socket. Return False if nothing
@@ -265,13 +269,14 @@ cdef class Core:
                 need = _take_over_transaction(self, client, replica_set, &request)
             elif client.is_watching or client.is_tracking:
                 need = _need_in_mode(self, client, asked, replica_set, &request)
-            elif may_block and not self.placer.can_pop(&request):
-                need = DECLINED
+            elif may_block:
+                need = _need_of_pop(self, client, replica_set, &request)
             elif item == ONE:
                 need = self._need(client, replica_set, &request)
-                need = DECLINED if may_block and need == AWAY else need
             else:
                 need = self._need_of_item(client, replica_set, &request, item)
+            if need == WAITING and not _begin_to_wait(self, client, replica_set, at, &request):
+                need = DECLINED
             if need == DECLINED or need == LATER:
                 break
             is_alone = asked.native == NULL or tallies.times_each
@@ -286,13 +291,15 @@ cdef class Core:
                 self._note_unanswered(replica_set)  # before it runs: a transaction places its commands again
             if replica_set is None:
                 self._say(client, b"+PONG\r\n", 7)
+            elif need == WAITING:
+                client.asked -= 1  # its wait is no latency
             elif need == SPLIT:
                 self._split(client, &request)
             elif item == SEVERAL:
                 self._get_items(client, replica_set, &request)
             elif item == UNHEARD:
                 self._reply_to(replica_set, &request, client.resp)
-                self.runner.wake()
+                _wake(self)
             elif self._take(client, replica_set, need, &request) == DECLINED:
                 tallies.untimed.pop()  # Python counts it
                 asked.untimed, tallies.number, need = 0, 0, DECLINED
@@ -535,7 +542,7 @@ cdef class Core:
             else:
                 return DECLINED
             if command.writes:
-                return self.runner.wake()
+                return _wake(self)
             return self._sample(request) if self.read_chance else 0
         if need > 0 and not command.writes:
             if not _run_short(self.runner, replica_set, request, emptied(&self.reply), client.resp):
@@ -558,7 +565,7 @@ cdef class Core:
             replica_set.mark_quorum(first)
         else:
             _add_keys(bundle.keys, request)
-        return self.runner.wake()
+        return _wake(self)
 
     cdef int _reply_to(self, ReplicaSet replica_set, Request* request, int resp) except -1:
         """Run a request, and leave its reply in `reply`."""
@@ -877,7 +884,7 @@ cdef class Core:
                 if writes:
                     if need:
                         replica_set.mark_quorum(first)
-                    self.runner.wake()
+                    _wake(self)
                 elif self.read_chance:
                     self._sample(&request)
                 if (<Command>request.command).native == NULL:

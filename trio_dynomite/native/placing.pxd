@@ -4,6 +4,7 @@ from libc.stdint cimport uint8_t
 
 from trio_dynomite.native.buffers cimport Buffer, Packed
 from trio_dynomite.native.clients cimport Client, ReplicaSet
+from trio_dynomite.native.collections cimport UNSURE, Supply
 from trio_dynomite.native.keyspace cimport Keyspace
 from trio_dynomite.native.requests cimport Request
 from trio_dynomite.native.ring cimport Ring
@@ -30,7 +31,7 @@ cdef class Placer:
 
     cdef ReplicaSet place(self, Client client, Request* request)
     cdef ReplicaSet place_pop(self, Client client, Request* request)
-    cdef bint can_pop(self, Request* request) except -1
+    cdef Supply supply_at(self, Request* request, int at) except? UNSURE
     cdef ReplicaSet _place_keys(self, Client client, Request* request)
     cdef bint _is_known_script(self, Client client, Request* request) except -1
     cdef ReplicaSet place_items(self, Client client, Request* request)

@@ -13,7 +13,7 @@ from trio_dynomite.native.buffers cimport (
     Packed, add, add_array, add_bulk, emptied, extend, pack_bytes, read_array, read_bytes, release,
 )
 from trio_dynomite.native.clients cimport Client, ReplicaSet
-from trio_dynomite.native.collections cimport BLOCKING, IMMEDIATE, UNKNOWN, Shape, can_take
+from trio_dynomite.native.collections cimport BLOCKING, IMMEDIATE, UNKNOWN, UNSURE, Shape, Supply, supply_of
 from trio_dynomite.native.keys cimport mark_size
 from trio_dynomite.native.keyspace cimport Keyspace, parse_number
 from trio_dynomite.native.requests cimport (
@@ -110,29 +110,21 @@ cdef class Placer:
         return self._replica_set_of_keys(request) if client is None or self._name_keys(client, request) else None
 
     cdef ReplicaSet place_pop(self, Client client, Request* request):
-        """Place a blocking request that `place` has left, if it would run here and pass no other."""
-        cdef int at
-        if client.rights is not None or not self.is_within_limits(request) or self.asked.find_keys(request) != BLOCKING:
+        """Place a blocking request that `place` has left, if it would run here."""
+        if client is not None and (client.rights is not None or not self.is_within_limits(request)):
+            return None
+        if self.keyspace.usage is not None and self.keyspace.usage.excess() > 0:
+            return None  # its key might be evicted first
+        if self.asked.find_keys(request) != BLOCKING:
             return None
         cdef ReplicaSet replica_set = self._unless_abroad(self._place_keys(client, request), client, request)
-        if replica_set is None or replica_set is self.several or not replica_set.is_ready():
-            return None
-        for at in range(request.first, request.last + 1):
-            if self.keyspace.is_awaited(request.args[at], request.sizes[at]):
-                return None
-        return replica_set
+        return None if replica_set is None or not replica_set.is_ready() else replica_set
 
-    cdef bint can_pop(self, Request* request) except -1:
-        """Whether a request of `place_pop`, whose records are here, can take something now."""
+    cdef Supply supply_at(self, Request* request, int at) except? UNSURE:
+        """Return what a request of `place_pop` finds at its key with this index."""
         cdef Place place
-        cdef int at
-        if self.keyspace.usage is not None and self.keyspace.usage.excess() > 0:
-            return False  # the key might be evicted first
-        for at in range(request.first, request.last + 1):
-            self.ring.locate(request.args[at], request.sizes[at], &place)
-            if can_take(self.keyspace, place.slot, request, at):
-                return True
-        return False
+        self.ring.locate(request.args[at], request.sizes[at], &place)
+        return supply_of(self.keyspace, place.slot, request, at)
 
     cdef bint _is_known_script(self, Client client, Request* request) except -1:
         """Find the keys of an EVALSHA for which `prepare` would decide as it has just done."""

@@ -107,11 +107,28 @@ cdef object _group(Key* key, Text name):
     return None if key.body == NULL else (<dict?>(<object>key.body).groups).get(bytes_of(name))
 
 
-cdef bint _has_new_entries(Key* key, Text name) except -1:
-    group = _group(key, name)
-    if group is None or not _size(key):
-        return False
-    return is_lower(id_from_int(group.last_id), id_of(element_at(_chunks(key), _size(key) - 1)))
+cdef Supply _supply_of_stream(Keyspace ks, Key* key, Request* request) except? UNSURE:
+    """Even a read that finds nothing notes its consumer, unless it has just done so (`streams/reads.py`)."""
+    cdef int64_t block_ms = 0
+    cdef int at
+    body = <object>key.body
+    try:
+        group = body.groups.get(bytes_of(_word(request, 2)))
+        if group is None:
+            return UNSURE
+        if body.top_id > group.last_id and key.type == FOREIGN:
+            return UNSURE if next(iter(body.entries.irange(group.last_id + 1)), None) is None else FULL
+        consumer = group.consumers.get(bytes_of(_word(request, 3)))
+    except UnreadableError:
+        return UNSURE
+    if body.top_id > group.last_id:
+        if _size(key) and is_lower(id_from_int(group.last_id), id_of(element_at(_chunks(key), _size(key) - 1))):
+            return FULL
+        return UNSURE
+    for at in range(4, request.count - 3, 2):
+        if _is(request, at, b"block"):
+            _number(request, at + 1, &block_ms)
+    return UNSURE if consumer is None or 0 < block_ms <= ks.now_ms - consumer.seen_ms else EMPTY
 
 
 cdef int xreadgroup(Keyspace ks, int slot, Request* request, Buffer* out, int resp) except -1:

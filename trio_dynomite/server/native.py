@@ -48,6 +48,7 @@ from trio_dynomite.server.core_commands import NAME_DATABASES, core_commands, is
 from trio_dynomite.server.lua import for_nodes, why_not_call
 from trio_dynomite.server.modes import MONITORED, TIMED
 from trio_dynomite.server.paced import STREAM_BYTES, TURN_BYTES, Paced
+from trio_dynomite.server.waiting_pops import Pop
 from trio_dynomite.storage.in_core import InCore
 from trio_dynomite.storage.reads import NOT_READ
 from trio_dynomite.topology.homes import NO_HOME
@@ -121,6 +122,8 @@ class NativeServer:
 
     def received(self, session: Paced, client: Client, data: bytes) -> None:
         """Run the requests in bytes that Python has read from a client."""
+        if client.pop is not None:
+            client.pop.take_over()
         if client.has_work():
             client.keep(data)
             session.pipe.hold(True)
@@ -437,6 +440,7 @@ def native_server(server: Server) -> NativeServer | None:
     routing = coordinator.homes.routing
     routing.on_change.append(lambda: placer.set_homes(_rules_for_core(routing)))
     placer.set_homes(_rules_for_core(routing))
+    core.make_pop = partial(Pop, core, coordinator.blocking)
     core.may_answer = coordinator.quorums.leased.may_answer
     core.script_announces = partial(of_script, coordinator.router)
     core.read_chance = (

@@ -127,12 +127,13 @@ class Paced(Outbox):
     def is_blocked(self) -> bool:
         """Whether its command blocks, or CLIENT PAUSE holds it back."""
         blocked = bool(self._queue) and self._queue[-1].is_blocked and self._backlog.is_put_off
-        return blocked or self in self.server.pause.held
+        return blocked or self in self.server.coordinator.blocking.in_core or self in self.server.pause.held
 
     @property
     def is_idle(self) -> bool:
         """Whether it has answered all that it has read."""
-        return not (self._is_busy or (self.client is not None and self.client.has_work()))
+        client = self.client
+        return not (self._is_busy or (client is not None and (client.has_work() or client.pop)))
 
     @property
     def is_in_core(self) -> bool:
@@ -254,7 +255,8 @@ class Paced(Outbox):
         self._backlog.put_off(left, waits_for if stall is None else lambda: stall.reply is None)
         if (stall is None or self._backlog) and not self._may_wait_long:
             self.pipe.hold(True)
-        self.server.coordinator.turn.soon(self.go_on)
+        if stall is None or stall.reply is not None:  # else `drain` goes on, which saves a turn
+            self.server.coordinator.turn.soon(self.go_on)
 
     def go_on(self) -> None:
         """Run the delayed commands if nothing prevents it any more."""

@@ -115,8 +115,10 @@ def after_change(server: Server, changed: Iterable[User], asking: Session | None
 
 
 def _check_blocked(session: Session) -> None:
-    server, request = session.server, session.last_blocking
-    if request is None or (blocked := server.coordinator.blocking.blocked.get(session)) is None:
+    server = session.server
+    if (blocked := server.coordinator.blocking.of(session)) is None or (
+        request := session.last_blocking
+    ) is None:
         return
     denial = gate.denial(server.users, session.user, *request, session.database)
     if denial is not None:

@@ -629,6 +629,13 @@ class Session(Paced):
         tallies.ran(self, spec.name, args, perf_counter() - started)
         return reply
 
+    def note_blocked(self, spec: CommandSpec, args: list[bytes], replica_set: ReplicaSet) -> None:
+        """Wait for a blocking command that the native core has begun, and that has just taken a place."""
+        self.last_blocking = spec, args
+        self.unanswered.add(spec.write_kind, replica_set)
+        self._follow_write(spec.write_kind, None)
+        self.put_off(0)
+
     def share_for(self, spec: CommandSpec) -> Callable[[ReplicaSet], bool] | None:
         """Return the replica sets that a command on all keys covers; None: all."""
         if self.is_at_shard_port:

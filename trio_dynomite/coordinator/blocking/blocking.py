@@ -173,6 +173,15 @@ class Blocked(Request):
             self.place = self.owner.block()
         return self.reply
 
+    def resume(self, replica_set: ReplicaSet, entry: QueueEntry | None) -> None:
+        """Go on for the native core, where it has waited in this place. Without one, it has run there."""
+        key_wait = KeyWait(replica_set, self.args, self.blocking.next_token(), is_due=False, was_tried=True)
+        self.key_waits, self._replica_sets, self._running = [key_wait], {replica_set}, key_wait
+        self.has_waited, self.executed, self.place = True, entry is None, self.owner.block()
+        if entry is not None:
+            key_wait.number, key_wait.entry = entry.number, entry
+            entry.call, entry.in_core = partial(self._called_here, key_wait), None
+
     def _checked(self, refusal: bytes | None) -> None:
         self.is_checking = False
         if refusal is not None:
@@ -327,9 +336,8 @@ class Blocked(Request):
         elif reply is BLOCKED:
             key_wait.args = blocking.resolved(self.spec, key_wait.args)
             key_wait.number = key_wait.number or blocking.room.next_number()
-            keys = self.spec.keys(key_wait.args)
             call = partial(self._called_here, key_wait)
-            key_wait.entry = QueueEntry(key_wait.number, keys, call, _group_of(self.spec, key_wait.args))
+            key_wait.entry = entry_of(key_wait.number, self.spec, key_wait.args, call)
             blocking.enqueue(key_wait.entry)
         else:
             self._replied(key_wait, reply)
@@ -486,8 +494,10 @@ def _has_only_other_types(keyspace: Keyspace, spec: CommandSpec, args: list[byte
     return not (has_new_entries(keyspace, args) if spec.name == "xread" else wanted in kinds)
 
 
-def _group_of(spec: CommandSpec, args: list[bytes]) -> bytes | None:
-    return parse(args).group if spec.name == "xreadgroup" else None
+def entry_of(number: int, spec: CommandSpec, args: list[bytes], call: Callable[[], bool]) -> QueueEntry:
+    """Return a place for a command. A move waits only for its source, or each one would call all others."""
+    keys = args[1:2] if spec.name in MOVES else spec.keys(args)
+    return QueueEntry(number, keys, call, parse(args).group if spec.name == "xreadgroup" else None)
 
 
 def replica_sets_of(router: Router, spec: CommandSpec, args: list[bytes]) -> dict[ReplicaSet, list[bytes]]:
@@ -518,6 +528,8 @@ class Blocking:
     room: WaitingRoom = field(factory=WaitingRoom)
     blocked: dict[object, Blocked] = field(factory=dict)
     """The commands of this node's clients, by their callers."""
+    in_core: dict[object, Callable[[], object]] = field(factory=dict)
+    """For the callers whose commands wait in the native core instead: what takes each over."""
     _tokens: int = 0
     _deadlines: list[tuple[float, int, Blocked]] = field(factory=list)
     _of_peers: dict[tuple[Acceptor, int], QueueEntry] = field(factory=dict)
@@ -623,29 +635,50 @@ class Blocking:
         self.blocked[blocked.owner] = blocked
         reply = blocked.start()
         if reply is None and timeout_s:
-            entry = (self.turn.after(timeout_s), self.next_token(), blocked)
-            heapq.heappush(self._deadlines, entry)
+            self._end_at(blocked, self.turn.after(timeout_s))
         return reply
+
+    def adopt(self, spec: CommandSpec, args: list[bytes], caller: Caller, until_s: float) -> Blocked:
+        """Return a command that has waited in the native core so far, and has yet to `resume`."""
+        blocked = self.blocked[caller] = Blocked(
+            spec, args, *options_of(caller), NO_LANES, NOBODY, owner=caller, blocking=self, router=self.router
+        )
+        if until_s < inf:
+            self._end_at(blocked, until_s)
+        return blocked
+
+    def _end_at(self, blocked: Blocked, until_s: float) -> None:
+        heapq.heappush(self._deadlines, (until_s, self.next_token(), blocked))
+
+    def of(self, owner: object) -> Blocked | None:
+        """Return a client's command, if that is blocked."""
+        if owner in self.in_core:
+            self.in_core[owner]()
+        return self.blocked.get(owner)
+
+    def _take_over_all(self) -> None:
+        for take_over in list(self.in_core.values()):
+            take_over()
 
     def has(self, owner: object) -> bool:
         """Whether a client's command is blocked."""
-        return owner in self.blocked
+        return self.of(owner) is not None
 
     def is_taking(self, owner: object) -> bool:
         """Whether an attempt of a client's command is under way."""
-        blocked = self.blocked.get(owner)
+        blocked = self.of(owner)
         return blocked is not None and (blocked.executed or blocked.is_busy)
 
     def only_waits(self, owner: object) -> bool:
         """Whether a client's command is blocked, and keeps no entries that a group has delivered to it."""
-        blocked = self.blocked.get(owner)
+        blocked = self.of(owner)
         return blocked is not None and not (
             blocked.spec.write and any([one.reply for one in blocked.key_waits])
         )
 
     def is_new(self, owner: Caller, on_waiting: Callable[[], None]) -> bool:
         """Whether a client's command is in its first attempts. If they find nothing, call `on_waiting`."""
-        blocked = self.blocked.get(owner)
+        blocked = self.of(owner)
         if blocked is None or blocked.has_waited:
             return False
         blocked.on_waiting = on_waiting
@@ -658,14 +691,14 @@ class Blocking:
 
     def gone(self, owner: Caller) -> None:
         """End the command of a client that has disconnected."""
-        blocked = self.blocked.get(owner)
+        blocked = self.of(owner)
         if blocked is not None:
             blocked.place, blocked.is_gone = None, True
             blocked.end_with(b"")
 
     def unblock(self, owner: Caller, *, as_error: bool) -> bool:
         """End a client's wait like a timeout, or with an error. Return whether it waited."""
-        blocked = self.blocked.get(owner)
+        blocked = self.of(owner)
         if blocked is None or blocked.place is None or blocked.executed or blocked.ending is not None:
             return False
         blocked.end_with(UNBLOCKED if as_error else blocked.null)
@@ -674,7 +707,7 @@ class Blocking:
     @property
     def due_s(self) -> float:
         """When the next timeout is due, or the next reservation of a key ends."""
-        due_s = self._deadlines[0][0] if self._deadlines else inf
+        due_s = 0.0 if self.in_core else self._deadlines[0][0] if self._deadlines else inf
         for entry in (*self._of_peers.values(), *self._reserved):
             if 0 < entry.held_until_s < due_s:
                 due_s = entry.held_until_s
@@ -682,6 +715,7 @@ class Blocking:
 
     def tick(self) -> None:
         """End timeouts, and reservations of nodes that did not answer."""
+        self._take_over_all()
         now = self.turn.mono_s
         while self._deadlines and self._deadlines[0][0] <= now:
             _, token, blocked = heapq.heappop(self._deadlines)
@@ -698,11 +732,13 @@ class Blocking:
 
     def reroute(self) -> None:
         """Move the commands to the queues of the current primaries."""
+        self._take_over_all()
         for blocked in list(self.blocked.values()):
             blocked.reroute()
 
     def rehome(self, router_of: Callable[[Blocked], Router | None]) -> None:
         """Move the commands to the homes that their keys have now."""
+        self._take_over_all()
         for blocked in list(self.blocked.values()):
             blocked.next_router = router_of(blocked)
             blocked.reroute()
@@ -757,7 +793,7 @@ class Blocking:
         reply = self.run(spec, args, replica_set, attempt, is_queued=bool(number))
         if reply is BLOCKED:
             number = number or self.room.next_number()
-            entry = QueueEntry(number, keys, partial(self._call, acceptor, token), _group_of(spec, args))
+            entry = entry_of(number, spec, args, partial(self._call, acceptor, token))
             self._of_peers[acceptor, token] = entry
             self.enqueue(entry)
             answer(Queued(entry.number, self.resolved(spec, args)))

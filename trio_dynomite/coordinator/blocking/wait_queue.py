@@ -29,6 +29,8 @@ class QueueEntry:
     """That of XREADGROUP, which is also called when its key is deleted, since the group is deleted, too."""
     held_until_s: float = 0.0
     """Until when the keys are reserved for it, after it was called."""
+    in_core: object = None
+    """Its `server.waiting_pops.Pop`, while the native core may run it."""
 
     def __lt__(self, other: QueueEntry) -> bool:
         return self.number < other.number
