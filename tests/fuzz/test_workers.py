@@ -19,10 +19,13 @@ WRITES = [
     *["LPUSH L x", "RPUSH L x y z", "ZADD Z 1 x", "ZADD Z 2 y 3 z", "XADD s * f v", "LPOP L", "RENAME L L"]
     * 2,
     *["DEL L Z", "SET L x", "PEXPIRE L 5", "EVAL return(redis.call('LPUSH',KEYS[1],'e')) 1 L", "DEL s"],
+    *["XADD s * f v"] * 3,
     *["XGROUP CREATE s G $ MKSTREAM", "MULTI;LPUSH L m;ZADD Z 0 m;RPUSH L n;EXEC", "SELECT 1", "SELECT 0"],
 ]
 OTHERS = [*["WATCH L", "MULTI", "EXEC", "EXEC"] * 3, "WATCH L Z", "UNWATCH", "DISCARD", "EXEC now", "LLEN L"]
-WORDS = {"L": "ab", "Z": "yz", "G": "gh", "C": "cd", "T": ["0", "0.1"], "M": ["0", "100"]}
+WORDS = {"L": ["{t}a", "{t}b"], "Z": ["{t}y", "{t}z"], "G": "ggh", "C": "ccd"}
+"""With a hash tag, since locked keys may get other timestamps with the core than without."""
+WORDS |= {"T": ["0", "0.1"], "M": ["0", "100"]}
 
 
 def drawn(rng: Random, kinds: list[str]) -> list[str]:
