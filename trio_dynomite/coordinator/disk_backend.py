@@ -142,6 +142,7 @@ class DiskBackend(Backend):
                 return reply
         elif run.has_lookups(spec, args):
             return self._submit_now(replica_set, spec, args, caller)
+        self._fetcher.note_stop()
         self._held[run] = request = coordinator.forwarder.hold(
             replica_set, spec, args, caller, goes_first=True
         )

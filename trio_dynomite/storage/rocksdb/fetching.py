@@ -42,6 +42,9 @@ _WARY_A_WAIT, _WARY_MAX = 20, 1000
 """For each wait for the disk, so many walks are read ahead. Without waits, that only doubles their cost."""
 _CAREFUL, _STOP_S = 1000, 0.00025
 """So many scripts are stopped for their reads, if one takes longer than this. Else stopping costs more."""
+_WARNED = 10
+"""Only so many after a wait, unless one of them does lack something. A thread also sleeps for locks and for
+memory, and a careful script costs several times as much."""
 _AVERAGED, _DOUBTS = 8, 200
 """The batches that tell how long a read takes, and the waits of scripts after which it is measured again."""
 
@@ -120,9 +123,9 @@ class Fetcher:
 
     def _watch(self) -> None:
         self.is_used = True
-        if self.reader is not None:
+        if self.reader is not None and not self._has_found:
             self.reader.has_waited()  # from now on, it counts this turn's waits
-            self._has_found = self._has_found or self.is_finding()
+            self._has_found = self.is_finding()
 
     def makes_progress(self) -> bool:
         """Whether ranges are read, or very many keys, of which some came since the last call."""
@@ -233,9 +236,16 @@ class Fetcher:
             self._note_waits(waits)
             if self._has_found:
                 self._read_s += waits * _STOP_S / _DOUBTS
-                self.careful = _CAREFUL if self._read_s >= _STOP_S else 0
+                self._be_careful(_WARNED)
         self._has_found = False
         self.ranges.end_turn()
+
+    def note_stop(self) -> None:
+        """Note that a script or SORT has lacked something, and waits for it."""
+        self._be_careful(_CAREFUL)
+
+    def _be_careful(self, count: int) -> None:
+        self.careful = max(self.careful, count) if self._read_s >= _STOP_S else 0
 
     def _note_waits(self, waits: int) -> None:
         self.wary = min(self.wary + waits * _WARY_A_WAIT, _WARY_MAX)
@@ -243,7 +253,9 @@ class Fetcher:
     def send(self) -> None:
         """Begin to read what the turn has asked for."""
         self.disk.at_hand.clear()
-        self.is_used = False
+        self.is_used = self._has_found = False
+        if self.reader is not None:
+            self.reader.end_turn()  # if the commit has read, its sync would count as a wait of the next turn
         if self._unsent:
             assert self.reader is not None
             unsent, self._unsent = self._unsent, []

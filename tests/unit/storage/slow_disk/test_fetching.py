@@ -285,6 +285,33 @@ def test_request_that_finds_its_keys_at_run_time_waits_for_the_disk_in_order(
     assert store.fetcher.careful, "one that waits in its turn warns the next ones"
 
 
+def test_one_wait_slows_only_a_few_scripts_unless_they_lack_something(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    simulation = a_cluster([1], has_core=True)
+    store, script = store_of(simulation), "EVAL return(redis.call('INCR','n')) 0"
+
+    def run(times: int) -> None:
+        sent(simulation, *[script] * times)
+        simulation.run_for(1)
+
+    def warn() -> None:
+        store._book.forget()
+        monkeypatch.setattr(slow_disk, "_WAITS", 1)
+        run(1)
+        monkeypatch.setattr(slow_disk, "_WAITS", 0)
+        assert store.fetcher.careful
+
+    warn()
+    run(20)
+    assert not store.fetcher.careful
+
+    warn()
+    store._book.forget()
+    run(20)
+    assert store.fetcher.careful
+
+
 def test_script_reads_the_disk_synchronously_before_its_prefetch_would_time_out(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
