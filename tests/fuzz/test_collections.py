@@ -7,11 +7,14 @@ import msgspec
 import pytest
 
 from tests.conformance.subjects import Subject
+from tests.engines import rocks_store
 from tests.fuzz.spoiling import RUNS, WRITES, spoil_packed, watched
 from tests.keyspace import memory_keyspace
+from trio_dynomite.data.containers import is_on_disk
 from trio_dynomite.data.digests import SUM_MASK
 from trio_dynomite.data.effect import COUNT, FIELDS, PUT, TALLY, Flat, pack_record, record_effect
-from trio_dynomite.data.stamp import pack
+from trio_dynomite.data.record import COUNTS
+from trio_dynomite.data.stamp import NODE_MASK, pack
 from trio_dynomite.native import why_missing
 from trio_dynomite.storage.store import Store
 from trio_dynomite.storage.verify import verify
@@ -79,3 +82,38 @@ def test_spoilt_payloads_leave_records_that_can_be_read_and_sent() -> None:
                 # A hash also takes a number as a field's value from a peer. Its readers then get an error.
                 with suppress(TypeError) if b" hash" in line else nullcontext():
                     Subject(ks, lambda now_ms: None)(*line.split())
+
+
+def test_spoilt_operations_on_rocksdb_have_the_outcome_that_they_have_in_python() -> None:
+    stores = [rocks_store(lambda key: 0, has_core=has_core) for has_core in (True, False)]
+    source = memory_keyspace()
+    for line in (b"RPUSH list" + b" element" * 20, b"XADD stream 5-1 f v", b"LPUSH list d e", b"RPOP list"):
+        Subject(source, lambda now_ms: None)(*line.split())
+    Subject(source, lambda now_ms: None)(*b"XADD stream 6-1 f v g w".split())
+    flat = source.effects or []
+    effects = [flat[at : at + FIELDS] for at in range(0, len(flat), FIELDS)]
+
+    def outcome(store: Store, key: bytes, heard: list[Flat], spoilt: bytes) -> object:
+        *before, last = [[kind, 0, key, clock, *rest] for kind, _, _, clock, *rest in heard]
+        for effect in before:
+            store.apply(*store.read_effects(memoryview(_encode([source.clock.last & NODE_MASK, effect]))))
+            store.commit()
+        assert is_on_disk(store.get(0, key)[COUNTS])
+        try:
+            last[4] = msgspec.msgpack.decode(spoilt)
+            store.apply(*store.read_effects(memoryview(_encode([source.clock.last & NODE_MASK, last]))))
+            return repr(pack_record(store.get(0, key)))  # NaN is not equal to itself
+        except Exception as error:  # it ends the peer's connection
+            return type(error)
+        finally:
+            store.forget(0, key)
+
+    for seed in range(RUNS):
+        rng = Random(seed)
+        *before, last = effects[: rng.randint(3, len(effects))]
+        heard = [one for one in (*before, last) if one[2] == last[2]]
+        spoilt = spoil_packed(rng, _encode(last[4])) if seed % 10 else _encode(last[4])
+        with watched(f"seed {seed}: {spoilt!r}"):
+            ours, reference = [outcome(store, b"%d" % seed, heard, spoilt) for store in stores]
+            assert ours == reference
+    assert [store.disk.error for store in stores] == [None, None]

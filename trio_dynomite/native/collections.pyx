@@ -12,6 +12,8 @@ from libc.stdint cimport int64_t, uint8_t
 from libc.string cimport memchr, memcmp, memcpy, strlen
 
 from trio_dynomite.commands.sorted_sets.scores import text_of as text_of_score
+from trio_dynomite.data.sequence import ListBody
+from trio_dynomite.data.stream import StreamBody
 from trio_dynomite.errors import UnreadableError
 
 from trio_dynomite.native.body cimport (
@@ -165,6 +167,17 @@ cdef inline bint _open(Keyspace ks, int slot, Request* request, int type_, Key* 
     return _open_at(ks, slot, _word(request, 1), type_, key)
 
 
+cdef bint _open_queue(Keyspace ks, int slot, Text name, int type_, Key* key) except -1:
+    """Like `_open_at`, for a command that uses only the ends of a list or stream. So that may be in the containers of
+    RocksDB, and then has the type FOREIGN."""
+    if _open_at(ks, slot, name, type_, key):
+        return True
+    if key.type != FOREIGN or 0 < key.expires_ms <= ks.now_ms:
+        return False
+    body = <object>key.body
+    return type(body) is (ListBody if type_ == A_LIST else StreamBody) and body.containers.is_ordered
+
+
 cdef bint _read(Keyspace ks, int slot, Request* request, int type_, Key* key) except -1:
     """Like `_open`, for a read, which INFO counts. The runner takes that back if Python runs the request."""
     if not _open(ks, slot, request, type_, key):
@@ -180,6 +193,9 @@ cdef Chunks _chunks(Key* key):
 cdef int64_t _size(Key* key) except -1:
     if key.body == NULL:
         return 0
+    if key.type == FOREIGN:
+        body = <object>key.body
+        return body.entries.size if type(body) is StreamBody else body.items.tail - body.items.head
     return live_count(<Body>key.body) if key.type < A_LIST else length(_chunks(key))
 
 

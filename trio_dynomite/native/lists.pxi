@@ -36,23 +36,35 @@ cdef bint _push(Keyspace ks, Key* key, bint is_left, const uint8_t** values, siz
 
 cdef Py_ssize_t _pop(Keyspace ks, Key* key, bint is_left, Buffer* out) except -1:
     """Move an element from a list into the reply, and return its size."""
-    cdef Chunks items = _chunks(key)
-    cdef Text element = element_at(items, 0 if is_left else length(items) - 1)
-    _say_text(out, element)
-    if length(items) == 1:
-        _commit(ks, key, PUT)
-        return element.size
+    cdef Chunks items
+    cdef Text element
+    if key.type != FOREIGN:
+        items = _chunks(key)
+        element = element_at(items, 0 if is_left else length(items) - 1)
+        _say_text(out, element)
+        if length(items) == 1:
+            _commit(ks, key, PUT)
+            return element.size
     _begin_operation(ks, key, b"pop", 2)
     pack_signed(&ks.payload, is_left)
     pack_signed(&ks.payload, 1)
     _commit(ks, key, PATCH)
+    if key.type == FOREIGN:
+        popped, ks.merger.result = ks.merger.result, None
+        element = text_of(popped)
+        _say_text(out, element)
     return element.size
+
+
+cdef bint _open_to_pop(Keyspace ks, int slot, Request* request, Key* key) except -1:
+    """Python deletes a list on disk with its last element."""
+    return _open_queue(ks, slot, _word(request, 1), A_LIST, key) and (key.type != FOREIGN or _size(key) > 1)
 
 
 cdef int push(Keyspace ks, int slot, Request* request, Buffer* out, int resp) except -1:
     cdef Key key
     cdef int count = request.count - 2
-    if not _open(ks, slot, request, A_LIST, &key):
+    if not _open_queue(ks, slot, _word(request, 1), A_LIST, &key):
         return 0
     _say(out, _size(&key) + count)
     return _push(ks, &key, _is(request, 0, b"lpush"), &request.args[2], &request.sizes[2], count)
@@ -60,7 +72,7 @@ cdef int push(Keyspace ks, int slot, Request* request, Buffer* out, int resp) ex
 
 cdef int pop(Keyspace ks, int slot, Request* request, Buffer* out, int resp) except -1:
     cdef Key key
-    if not _open(ks, slot, request, A_LIST, &key):
+    if not _open_to_pop(ks, slot, request, &key):
         return 0
     if not _size(&key):
         return _say_null(out, resp)
@@ -70,7 +82,7 @@ cdef int pop(Keyspace ks, int slot, Request* request, Buffer* out, int resp) exc
 
 cdef int blocking_pop(Keyspace ks, int slot, Request* request, Buffer* out, int resp) except -1:
     cdef Key key
-    if not (_ends_with_timeout(request) and _open(ks, slot, request, A_LIST, &key) and _size(&key)):
+    if not (_ends_with_timeout(request) and _open_to_pop(ks, slot, request, &key) and _size(&key)):
         return 0
     add_array(out, 2)
     _say_key(out, _word(request, 1))
@@ -84,11 +96,11 @@ cdef int lmove(Keyspace ks, int slot, Request* request, Buffer* out, int resp) e
     cdef bint from_left = False, to_left = True
     if request.count >= 5 and not (_read_side(request, 3, &from_left) and _read_side(request, 4, &to_left)):
         return 0
-    if not ((request.count % 2 or _ends_with_timeout(request)) and _open(ks, slot, request, A_LIST, &source)):
+    if not ((request.count % 2 or _ends_with_timeout(request)) and _open_to_pop(ks, slot, request, &source)):
         return 0
     if not _size(&source):
         return _say_null(out, resp)
-    if not _open_at(ks, ks.second_slot, _word(request, 2), A_LIST, &target) or target.body == source.body:
+    if not _open_queue(ks, ks.second_slot, _word(request, 2), A_LIST, &target) or target.body == source.body:
         return 0
     if target.body == NULL and not ks.merger.is_free(target.site, Stamp(ks.clock + 1, ks.node)):
         return 0

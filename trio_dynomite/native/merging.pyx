@@ -91,6 +91,11 @@ cdef Chunks _chunks_of(object body):
     return <Chunks>items if type(items) is Sequence or type(items) is Entries else None
 
 
+cdef bint _is_on_disk(object body) except -1:
+    """Whether a body is a list or stream in the containers of RocksDB."""
+    return (type(body) is _ListBody or type(body) is _StreamBody) and body.containers.is_ordered
+
+
 cdef int begin_cells(Buffer* out, int type_, size_t count) except -1:
     """Begin a payload with the name of a type, which `count` values will follow."""
     pack_array(emptied(out), count + 1)
@@ -255,7 +260,9 @@ cdef class Merger:
 cdef bint _follows(tuple old, Effect* effect) except -1:
     """Whether an effect expires, deletes or patches a live collection, and is newer than its record."""
     cdef Packed payload = effect.payload
-    if old is None or old[1] is None or type_of(old[4]) == FOREIGN:
+    if old is None or old[1] is None:
+        return False
+    if type_of(old[4]) == FOREIGN and not (effect.kind == PATCH and _is_on_disk(old[4])):
         return False
     if not (is_before(stamp_from_int(old[0]), effect.stamp) and is_before(stamp_from_int(old[2]), effect.stamp)):
         return False
@@ -459,7 +466,12 @@ cdef bint _patch(Merger merger, Site site, tuple old, Effect* effect, object rep
     cdef bint is_logged = may_be_large and effect.role == PRIMARY and log.is_on
     is_logged = is_logged and (key in log.steps or log.wants(key, body))
     cdef list inverse = [] if is_logged or replaced is not None else None
-    if items is not None and _operate(merger, body, items, operation, inverse):
+    if (
+        _operate(merger, body, items, operation, inverse) if items is not None
+        else _is_on_disk(body) and _operate_on_disk(merger, body, operation, inverse)
+    ):
+        if effect.role == REPLICA:
+            merger.result = None  # an element may be large
         if replaced is not None:
             replaced.inverses.append(partial(take_back, body, inverse))
         if is_logged:

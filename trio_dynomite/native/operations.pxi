@@ -28,18 +28,54 @@ cdef bint _operate(Merger merger, object body, Chunks items, Packed data, list i
     return _is_named(name, b"ack") and _acknowledge(merger, body, data, inverse)
 
 
+cdef bint _operate_on_disk(Merger merger, object body, Packed data, list inverse) except -1:
+    """The operations of queues, on the containers of RocksDB. `merger.result` gets a popped element."""
+    cdef Text name
+    cdef uint64_t is_left = 0, count = 0
+    cdef list elements
+    if not _read_text(&data, &name):
+        return False
+    if type(body) is _StreamBody:
+        return _is_named(name, b"add") and _add_on_disk(merger, body, data, inverse)
+    if not read_unsigned(&data, &is_left):
+        return False
+    items = body.items
+    if _is_named(name, b"pop"):
+        if not (read_unsigned(&data, &count) and count == 1 and data.at == data.end and items.head < items.tail):
+            return False
+        merger.result = items.popleft() if is_left else items.pop()
+        if inverse is not None:
+            inverse.append([b"push", is_left, [merger.result]])
+        return True
+    cdef Packed checked = data
+    if not (_is_named(name, b"push") and _skip_texts(&checked) and checked.at == checked.end):
+        return False
+    elements = _decode(data.at[:data.end - data.at])
+    items.extendleft(elements) if is_left else items.extend(elements)
+    if inverse is not None:
+        inverse.append([b"pop", is_left, len(elements)])
+    return True
+
+
+cdef bint _skip_texts(Packed* data) noexcept:
+    """Pass an array of strings."""
+    cdef uint32_t count = 0, _
+    cdef Text text
+    if not read_array(data, &count):
+        return False
+    for _ in range(count):
+        if not _read_text(data, &text):
+            return False
+    return True
+
+
 # Lists
 
 cdef bint _push(Chunks items, int is_left, Packed data, list inverse) except -1:
     cdef uint32_t count = 0, _
     cdef Text element
-    if not read_array(&data, &count):
-        return False
     cdef Packed checked = data
-    for _ in range(count):
-        if not _read_text(&checked, &element):
-            return False
-    if checked.at != checked.end:
+    if not (_skip_texts(&checked) and checked.at == checked.end and read_array(&data, &count)):
         return False
     for _ in range(count):
         _read_text(&data, &element)
@@ -98,11 +134,30 @@ cdef bint _add_entry(Merger merger, object body, Entries entries, Packed data, l
         write_text(extend(entry, text_size(text.size)), text)
     if not read_none(&data) or data.at != data.end or search(entries, new, &text) != length(entries):
         return False
+    insert_at(entries, length(entries), Text(entry.data, entry.size))
+    entries.text_count += count
+    return _count_added(merger, body, new, inverse)
+
+
+cdef bint _add_on_disk(Merger merger, object body, Packed data, list inverse) except -1:
+    """The same on RocksDB, which stores the fields as the operation has them."""
+    cdef Id new
+    if not read_id(&data, &new) or not is_lower(id_from_int(body.last_id), new):
+        return False
+    cdef Packed rest = data
+    if not _skip_texts(&rest):
+        return False
+    cdef size_t size = rest.at - data.at
+    if not read_none(&rest) or rest.at != rest.end:
+        return False
+    body.entries.append(id_as_bytes(new), data.at[:size])
+    return _count_added(merger, body, new, inverse)
+
+
+cdef bint _count_added(Merger merger, object body, Id new, list inverse) except -1:
     if inverse is not None:
         last, deleted = id_as_bytes(id_from_int(body.last_id)), id_as_bytes(id_from_int(body.max_deleted_id))
         inverse += ((b"entries", ((id_as_bytes(new), None),)), (b"setid", last, body.added, deleted))
-    insert_at(entries, length(entries), Text(entry.data, entry.size))
-    entries.text_count += count
     body.last_id, body.added, merger.result = id_as_int(new), body.added + 1, 0
     return True
 

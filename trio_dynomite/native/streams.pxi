@@ -48,7 +48,7 @@ cdef bint _is_within_cap(Request* request, Key* key, int added) except -1:
 
 cdef int xadd(Keyspace ks, int slot, Request* request, Buffer* out, int resp) except -1:
     cdef Key key
-    if not _open(ks, slot, request, A_STREAM, &key) or key.body == NULL:
+    if not _open_queue(ks, slot, _word(request, 1), A_STREAM, &key) or key.body == NULL:
         return 0
     cdef int place = 5 if request.count > 7 and _is_within_cap(request, &key, 1) else 2, at
     cdef Id last = id_from_int((<object>key.body).last_id), new = Id(ks.now_ms, 0)
@@ -69,7 +69,7 @@ cdef int xadd(Keyspace ks, int slot, Request* request, Buffer* out, int resp) ex
 
 cdef int xtrim(Keyspace ks, int slot, Request* request, Buffer* out, int resp) except -1:
     cdef Key key
-    if request.count != 5 or not _open(ks, slot, request, A_STREAM, &key):
+    if request.count != 5 or not _open_queue(ks, slot, _word(request, 1), A_STREAM, &key):
         return 0
     return _is_within_cap(request, &key, 0) and _say(out, 0)
 

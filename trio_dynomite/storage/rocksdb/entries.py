@@ -81,6 +81,14 @@ class DiskEntries:
         self._top, self._low = max(self._top, key), min(self._low, key)
         self._area.put(key, _pack(fields))
 
+    def append(self, encoded_id: bytes, packed_fields: bytes) -> None:
+        """Add an entry behind all others, in its stored form. The native core has that at hand."""
+        self._top = key = self._prefix + encoded_id
+        if key < self._low:
+            self._low = key
+        self.size += 1
+        self._area.put(key, packed_fields)
+
     def __delitem__(self, entry_id: int) -> None:
         key = self._key(entry_id)
         if self._area.get(key) is None:
