@@ -3,8 +3,11 @@ anywhere."""
 
 import os
 import re
+from collections import Counter
 from io import BytesIO
-from itertools import accumulate, pairwise
+from itertools import accumulate, chain, pairwise
+from operator import itemgetter
+from random import Random
 
 import pytest
 from hypothesis import given
@@ -14,10 +17,14 @@ from tests.conformance.conversations import GENERIC, KEYS, SET_OPTIONS, STRINGS,
 from tests.conformance.families import FAMILIES
 from tests.conformance.native_subject import NativeSubject, asked, encoded, heard, replies, together
 from tests.conformance.usual_forms import UNDONE, conversation
+from tests.engines import MakeStore, rocks_store
 from tests.search import settings_for
+from trio_dynomite.cluster.links.joint_frames import has_gaps
 from trio_dynomite.config.settings import Limits
 from trio_dynomite.native import why_missing
+from trio_dynomite.protocol.frames import encode_body
 from trio_dynomite.storage import snapshot
+from trio_dynomite.storage.memory import NativeStore
 from trio_dynomite.testing.sim_cluster import SimCluster
 
 pytestmark = pytest.mark.skipif(why_missing() is not None, reason=f"no native core: {why_missing()}")
@@ -209,9 +216,10 @@ def test_snapshot_that_the_core_has_encoded_has_every_record(seed: int, is_loade
 
 
 @pytest.mark.usefixtures("few_slots")
+@pytest.mark.parametrize("storage", ["memory", "rocksdb"])
 @pytest.mark.parametrize("seed", range(3))
-def test_replicas_with_and_without_the_core_merge_its_effects_on_collections(seed: int) -> None:
-    cluster = SimCluster("a1 b1", settings={"cluster.primaries": "one rack"})
+def test_replicas_with_and_without_the_core_merge_its_effects_on_collections(seed, storage) -> None:
+    cluster = SimCluster("a1 b1", storage=storage, settings={"cluster.primaries": "one rack"})
     cluster.add("c1", has_core=False)
     cluster.edit("a1 b1 c1")
     cluster.start()
@@ -229,22 +237,55 @@ def test_replicas_with_and_without_the_core_merge_its_effects_on_collections(see
         client.pipeline(*requests[at : at + 40])
         cluster.wait(0.6)
 
-        copies = [cluster.connect(node, "DC_ONE").pipeline(*reads) for node in cluster.nodes]
-        first, *others = [[sorted(one[0]), sorted(one[1]), *one[2:]] for one in copies]
-        assert others == [first, first]
+        # Keys may expire while a slow disk is read, so the primary is asked before and after the others.
+        nodes = ("a1", "b1", "c1", "a1")
+        copies = [cluster.connect(node, "DC_ONE").pipeline(*reads) for node in nodes]
+        ordered = [[sorted(one[0]), sorted(one[1]), *one[2:]] for one in copies]
+        for before, second, third, after in zip(*ordered, strict=True):
+            assert second in (before, after)
+            assert third in (before, after)
 
 
 @pytest.mark.usefixtures("few_slots")
 def test_script_with_undeclared_keys_stays_in_the_core_on_rocksdb() -> None:
     subject = NativeSubject(True, is_queue=True)
+    wire = subject.connect()
+    asked(subject, wire, "XADD events * a 1", "LPUSH wait " + " ".join(map(str, range(200))))
     script = b"""local job = 'job:' .. redis.call('INCR', KEYS[1])
         redis.call('HSET', job, 'a', 1); redis.call('LPUSH', 'wait', job)
-        return redis.call('HGET', redis.call('RPOPLPUSH', 'wait', 'active'), 'a')"""
+        redis.call('XADD', 'events', 'MAXLEN', '~', 1000, '*', 'added', job)
+        return redis.call('RPOPLPUSH', 'wait', 'active')"""
 
-    said = replies(subject, subject.connect(), [encoded((b"EVAL", script, b"1", b"id"))] * 2)
+    said = replies(subject, wire, [encoded((b"EVAL", script, b"1", b"id"))] * 2)
 
-    assert said == b"$1\r\n1\r\n" * 2
+    assert said == b"$1\r\n0\r\n$1\r\n1\r\n"
     assert not subject.server.scripts.calls.has_run
+    subject.close()
+
+
+@pytest.mark.usefixtures("few_slots")
+@pytest.mark.parametrize("make_store", [NativeStore, rocks_store])
+@pytest.mark.parametrize("seed", range(4))
+def test_quick_look_of_the_core_overlooks_no_gap_in_a_frame(seed: int, make_store: MakeStore) -> None:
+    subject, rng = NativeSubject(True, is_queue=True), Random(seed)
+    counting = [["HINCRBY", rng.choice(["h1", "h2"]), rng.choice("ab"), "1"] for _ in range(100)]
+    requests = [one for one in conversation(seed, 500) if UNDONE not in one]
+    for count in counting:
+        requests.insert(rng.randrange(2, len(requests)), count)
+    replies(subject, subject.connect(), [encoded(tuple(map(str.encode, request))) for request in requests])
+    coordinator, effects = subject.server.coordinator, sorted(subject.effects, key=itemgetter(3))
+    store, outcomes = make_store(coordinator.store.slot_of), Counter()
+
+    for at in range(0, len(effects), 3):
+        body = encode_body([coordinator.node.id, [*chain(*effects[at : at + 3])]])
+        origin, frame = store.read_effects(memoryview(body))
+        outcomes[store.may_have_gaps(origin, frame), has_gaps(store, origin, frame)] += 1
+        if rng.random() < 0.9:
+            store.apply(origin, frame)
+            store.commit()
+
+    assert not outcomes[False, True]
+    assert min(outcomes[True, True], outcomes[False, False]) > 0
     subject.close()
 
 

@@ -20,20 +20,23 @@ from trio_dynomite.data.record import digest as digest_of_record
 from trio_dynomite.data.containers import is_on_disk
 from trio_dynomite.data.long_string import LONG as _LONG
 
+from trio_dynomite.native.body cimport Body
 from trio_dynomite.native.buffers cimport (
     Buffer, Packed, pack_array, pack_bytes, pack_signed, pack_stamp, read_array, read_bytes, read_none,
     read_signed, read_unsigned, release, skip, write_number,
 )
-from trio_dynomite.native.cell cimport is_before, is_same
+from trio_dynomite.native.cell cimport NOTHING, Cell, is_before, is_same
 from trio_dynomite.native.effects cimport Effects, Encoded, read_effect, read_effects
 from trio_dynomite.native.keys cimport mark_size, weight_of
-from trio_dynomite.native.merging cimport CELLS, FOREIGN, GONE, REPLICA, WHOLE, Effect, read_packed_stamp, type_of
+from trio_dynomite.native.merging cimport (
+    A_LIST, CELLS, FOREIGN, GONE, REPLICA, TALLY, WHOLE, Effect, Merger, Site, read_packed_stamp, record_at, type_of,
+)
 from trio_dynomite.native.records cimport (
     HAS_VALUE, IS_COUNTED, IS_DATED, IS_OBJECT, Count, Date, Entry, Stamp, Sum, Table,
     count_of, date_of, digest_of, minus, mixed, plus, prefetch, read_sum, set_count, set_date, stamp_as_int,
     stamp_from_int, sum_of, sum_of_stamp, times, value_of, weight_of_origin,
 )
-from trio_dynomite.native.varints cimport bytes_of
+from trio_dynomite.native.varints cimport Text, bytes_of
 
 cdef enum:
     OFFSET_MAX = 1 << 29  # no string is longer
@@ -105,7 +108,7 @@ cdef inline bint _is_in_table(Table table, int slot, const uint8_t* key, size_t 
 
 
 cdef bint _has_parts_on_disk(tuple record) except -1:
-    return is_on_disk(record[1] if record[4] is None else record[4])
+    return type_of(record[4]) == FOREIGN and is_on_disk(record[1] if record[4] is None else record[4])
 
 
 cdef inline int _wrote(Keyspace keyspace, int slot, Entry* entry) except -1:
@@ -150,6 +153,25 @@ cdef Entry* splice(
     return entry
 
 
+cdef bint _has_cell_base(Merger merger, Site site, Packed payload) except -1:
+    """As `_has_base`, for a TALLY."""
+    cdef tuple record = record_at(site)
+    cdef uint32_t count = 0
+    cdef Text element
+    cdef Stamp base
+    cdef Cell cell
+    if not (read_array(&payload, &count) and skip(&payload) and read_bytes(&payload, &element.data, &element.size)):
+        return False
+    if not read_packed_stamp(&payload, &base):
+        return False
+    if site.entry == NULL or not site.entry.form:
+        return not is_before(merger.reset_at(site), base)
+    if record is None or record[1] is None or type_of(record[4]) >= A_LIST:
+        return False
+    merger.cell_to_count(site, <Body>record[4], element, &cell)
+    return not is_before(cell.stamp, base) and not (cell.type == NOTHING and cell.expires_ms)
+
+
 cdef bint _has_base(Table table, Entry* entry, int kind, Packed payload, Stamp patched) except -1:
     """Whether `missing_base` surely finds nothing. `patched` is the key's last patch in the same frame."""
     cdef bint needs_no_version = kind == EXPIRE or kind == CELLS or kind == GONE
@@ -158,8 +180,10 @@ cdef bint _has_base(Table table, Entry* entry, int kind, Packed payload, Stamp p
     if entry == NULL or not entry.form:
         return needs_no_version
     cdef tuple record = table.record(entry) if entry.form & IS_OBJECT else None
-    if not _has_value(table, entry) or (record is not None and type_of(record[4]) == FOREIGN):
+    if record is not None and type(record[4]) is int:
         return False
+    if not _has_value(table, entry):
+        return needs_no_version and record is not None and not record[3]  # a collection that was emptied
     if kind != PATCH and kind != COUNT:
         return needs_no_version
     if not (read_array(&payload, &count) and read_packed_stamp(&payload, &base)):
@@ -465,20 +489,20 @@ cdef class Keyspace:
         """As `Store.missing_in`."""
         cdef Packed data = Packed(effects.buffer.data, effects.buffer.data + effects.buffer.size)
         cdef Encoded one
-        cdef list missing = []
+        cdef dict missing = {}
         cdef Entry* entry
         while read_effect(&data, &one):
             if one.kind != <uint64_t>FLUSH and one.slot < <uint64_t>self.table.slot_count:
                 entry = self.table.held(<int>one.slot, one.key.data, one.key.size)
                 if entry == NULL or (entry.form & IS_OBJECT and _has_parts_on_disk(self.table.record(entry))):
-                    missing.append(bytes_of(one.key))
-        return missing
+                    missing[bytes_of(one.key)] = None
+        return list(missing)
 
     def may_have_gaps(self, Effects effects not None, uint32_t origin) -> bool:
-        """As `Store.may_have_gaps`, for a table with all records."""
+        """As `Store.may_have_gaps`, for a table that has all records, or can load them."""
         cdef Packed data = Packed(effects.buffer.data, effects.buffer.data + effects.buffer.size)
         cdef Encoded one
-        cdef Entry* entry
+        cdef Site site
         cdef set replaced = set()
         cdef dict patched = {}
         while read_effect(&data, &one):
@@ -486,8 +510,11 @@ cdef class Keyspace:
             if one.kind == <uint64_t>PUT or one.kind == WHOLE:
                 replaced.add(name)
             elif name not in replaced:
-                entry = self.table.held(self.table.checked(<int>one.slot), one.key.data, one.key.size)
-                if not _has_base(self.table, entry, <int>one.kind, one.payload, Stamp(patched.get(name, 0), origin)):
+                site = self.merger.site_of(<int>one.slot, one.key)
+                if not (
+                    _has_cell_base(self.merger, site, one.payload) if one.kind == TALLY else
+                    _has_base(self.table, site.entry, <int>one.kind, one.payload, Stamp(patched.get(name, 0), origin))
+                ):
                     return True
                 if one.kind == <uint64_t>PATCH:
                     patched[name] = one.clock

@@ -198,6 +198,7 @@ cdef class Placer:
         """Let Python find the form and the keys of an irregular request. The keys go behind the arguments."""
         cdef bytes word
         cdef int at = 0
+        source = self.keyspace.table.source
         prepared = self.prepare(None if client is None else client.session, arguments_of(request))
         if prepared is None:
             return 0
@@ -206,7 +207,7 @@ cdef class Placer:
             return 0
         self.asked = self.commands.by_name[name]
         request.command = <PyObject*>self.commands.by_name[spec.name]
-        if request.command == <PyObject*>self.commands.evalsha and self.keyspace.table.source is None:
+        if request.command == <PyObject*>self.commands.evalsha and (source is None or not source.is_split):
             self.scripts.add((self.words[1], client is None))
         for word in self.words + self.keys:
             request.args[at], request.sizes[at] = word, len(word)

@@ -151,7 +151,7 @@ def _engine_maker(settings: Settings, path: Path) -> Callable[[Partitioner], Sto
         allocator.use_one_arena()
         store = open_store(
             str(path),
-            partitioner.slot,
+            _slot_function(partitioner),
             partitioner.fingerprint,
             partial(_room_in, path),
             settings.storage.reserve,
@@ -204,7 +204,7 @@ def _on_redis(settings: Settings, path: Path) -> Callable[[Partitioner], Store]:
         room.managed = settings.redis.memory, settings.redis.memory_policy
 
     def on_server(partitioner: Partitioner) -> Store:
-        slot_of = compiled("ring", "slot_function", attrgetter("slot"))(partitioner)  # a fetch calls it often
+        slot_of = _slot_function(partitioner)
         driver, cache_bytes = RedisDriver(slot_of), settings.storage.cache
         store = listed_store_class()(
             slot_of,
@@ -347,3 +347,9 @@ def _series(settings: Settings, coordinator: Coordinator, turn: Turn) -> dict[st
         "turn": turn,
         "log": log_event,
     }
+
+
+def _slot_function(partitioner: Partitioner) -> Callable[[bytes], int]:
+    """Return the partitioner's `slot`, compiled if possible: a fetch calls it for each key."""
+    slot_of: Callable[[bytes], int] = compiled("ring", "slot_function", attrgetter("slot"))(partitioner)
+    return slot_of

@@ -66,7 +66,11 @@ class InCore(Store):
 
     def may_have_gaps(self, origin: int, effects: Flat) -> bool:
         """As in `Store`."""
-        return type(effects) is list or not effects.are_all_puts()  # type: ignore[attr-defined]
+        if type(effects) is list:
+            return True
+        if self.capabilities.is_remote:  # the table cannot load the records of a server
+            return not effects.are_all_puts()  # type: ignore[attr-defined]
+        return self.strings.may_have_gaps(effects, origin)
 
     def mark(self) -> object:
         """Return a value that changes when any slot's digest does."""

@@ -12,7 +12,6 @@ from attrs import define, field
 
 from trio_dynomite.commands.keyspace import Chance
 from trio_dynomite.data.databases import HIDDEN
-from trio_dynomite.data.effect import Flat
 from trio_dynomite.data.record import EXPIRES, VALUE, Record, has_body
 from trio_dynomite.data.stamp import HybridClock
 from trio_dynomite.model import ENGINES, Capabilities
@@ -108,10 +107,6 @@ class NativeStore(BodiesInCore, MemoryStore):
         """As in `Store`. Copying those of a huge slot would take too long."""
         records: Any = self.records[slot]
         return iter(records.keys_in_steps() if self.is_huge(slot) else records)
-
-    def may_have_gaps(self, origin: int, effects: Flat) -> bool:
-        """As in `Store`."""
-        return type(effects) is list or self.strings.may_have_gaps(effects, origin)
 
     def encode_page(self, slot: int, room: int) -> tuple[list[bytes], Iterable[bytes]]:
         """Return a snapshot's page with the usual records of a slot, and its other keys."""
