@@ -2,6 +2,7 @@
 
 from collections.abc import Callable
 from functools import partial
+from operator import attrgetter
 
 from attrs import evolve
 
@@ -40,9 +41,15 @@ from trio_dynomite.topology.ring import Ring
 from trio_dynomite.turn import Turn
 
 
+def slot_function(partitioner: Partitioner) -> Callable[[bytes], int]:
+    """Return the partitioner's `slot`, compiled if possible: fetches and digests call it for each key."""
+    slot: Callable[[bytes], int] = compiled("ring", "slot_function", attrgetter("slot"))(partitioner)
+    return slot
+
+
 def in_memory(partitioner: Partitioner) -> Store:
     """Make a store of the memory engine."""
-    return memory_store(partitioner.slot)
+    return memory_store(slot_function(partitioner))
 
 
 def fingerprint_of(settings: Settings, partitioner: Partitioner, able: Capabilities) -> str:

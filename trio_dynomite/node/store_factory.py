@@ -11,7 +11,6 @@ from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from importlib.util import find_spec
-from operator import attrgetter
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -24,10 +23,9 @@ from trio_dynomite.config.checks import install_command
 from trio_dynomite.config.servers import NO_FILE
 from trio_dynomite.coordinator.coordinator import Coordinator
 from trio_dynomite.errors import BackupError, ConfigError, ConfigProblem, DynomiteError
-from trio_dynomite.native import compiled
 from trio_dynomite.network.hub.clock import wall_ms
 from trio_dynomite.node import allocator
-from trio_dynomite.node.coordinator_factory import in_memory
+from trio_dynomite.node.coordinator_factory import in_memory, slot_function
 from trio_dynomite.node.events import log_event
 from trio_dynomite.node.leftovers import (
     check_leftovers,
@@ -151,7 +149,7 @@ def _engine_maker(settings: Settings, path: Path) -> Callable[[Partitioner], Sto
         allocator.use_one_arena()
         store = open_store(
             str(path),
-            _slot_function(partitioner),
+            slot_function(partitioner),
             partitioner.fingerprint,
             partial(_room_in, path),
             settings.storage.reserve,
@@ -204,7 +202,7 @@ def _on_redis(settings: Settings, path: Path) -> Callable[[Partitioner], Store]:
         room.managed = settings.redis.memory, settings.redis.memory_policy
 
     def on_server(partitioner: Partitioner) -> Store:
-        slot_of = _slot_function(partitioner)
+        slot_of = slot_function(partitioner)
         driver, cache_bytes = RedisDriver(slot_of), settings.storage.cache
         store = listed_store_class()(
             slot_of,

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Sequence
+from functools import partial
 from typing import TYPE_CHECKING, Any, Protocol
 
 from attrs import define, field
@@ -90,17 +91,18 @@ class Asked:
     """Reads the answer, if it is a call."""
 
 
-DigestAnswer = Callable[[int | None, int], None]
-"""Called with the peer's digest, and this node's at the time of the question. Instead of the first: LATE if
-the digest is delayed, None if the link has ended."""
+DigestAnswer = Callable[[Sequence[int | None], Sequence[int]], None]
+"""Called with the peer's digests, and this node's at the time of the question. In place of each of the first:
+LATE if they are delayed, None if the link has ended."""
 
 
 @define
 class Questions:
     """A pending DIGEST frame."""
 
-    answers: Sequence[DigestAnswer]
-    ours: Sequence[int]
+    parts: list[tuple[DigestAnswer, Sequence[int]]]
+    """Who has asked, with this node's digests."""
+    count: int
     asked_s: float
     is_late: bool = False
     """The callbacks have been called with LATE."""
@@ -170,8 +172,8 @@ class Link:
     """The number of the last question of a sync or repair."""
     _runs: list[RunEntry] = field(factory=list)
     _groups: list[GroupEntry] = field(factory=list)
-    _questions: list[tuple[Any, DigestAnswer, int | None]] = field(factory=list)
-    """This turn's questions for digests: keys, callback, and this node's digest if known."""
+    _questions: list[tuple[Sequence[Any], DigestAnswer, Sequence[int]]] = field(factory=list)
+    """This turn's arguments of `ask_digests`."""
     _digests: deque[Questions] = field(factory=deque)
     _line: FrameQueue = field(init=False)
     outbox: Outbox = field(init=False)
@@ -284,14 +286,14 @@ class Link:
         """Like `ask`, before the requests and the other calls of this turn."""
         self.outbox.write(Run([call.entry(self._ask(Asked(answer, call=type(call))))]).encoded())
 
-    def ask_digest(
-        self, keys: bytes | list[bytes] | Raw, answer: DigestAnswer, ours: int | None = None
+    def ask_digests(
+        self, keys: Sequence[bytes | list[bytes] | Raw], answer: DigestAnswer, ours: Sequence[int] = ()
     ) -> None:
-        """Ask for the digest of a key, or the joint digest of several.
+        """Ask for digests: each of a key, or of several together.
 
-        `ours` is this node's digest at the end of this turn, if known."""
+        `ours` are this node's digests at the end of this turn, if known."""
         if self.is_closed:
-            self.turn.soon(lambda: answer(None, 0))
+            self.turn.soon(partial(_tell, answer, None, len(keys)))
             return
         self._questions.append((keys, answer, ours))
         self.unflushed.append(self)
@@ -336,13 +338,15 @@ class Link:
             self._send_questions()
 
     def _send_questions(self) -> None:
-        (keys, answers, ours), self._questions = zip(*self._questions, strict=True), []
-        self.outbox.write(encode(Kind.DIGEST, keys, True))  # as in `Digest`
-        if None in ours:
+        questions, self._questions = self._questions, []
+        asked: list[Any] = []
+        parts: list[tuple[DigestAnswer, Sequence[int]]] = []
+        for keys, answer, ours in questions:
+            asked += keys
             # This turn's effects were sent before, so the peer's digests will include them, too.
-            both = zip(keys, ours, strict=True)
-            ours = tuple([self.digest_of(asked) if known is None else known for asked, known in both])
-        self._digests.append(Questions(answers, ours, self.turn.mono_s))
+            parts.append((answer, ours or [*map(self.digest_of, keys)]))
+        self.outbox.write(encode(Kind.DIGEST, asked, True))  # as in `Digest`
+        self._digests.append(Questions(parts, len(asked), self.turn.mono_s))
 
     def _ask(self, asked: Asked) -> int:
         number = self._next_id
@@ -391,9 +395,11 @@ class Link:
             self._asked.pop(result.number, _NOBODY).answer(value, result.clock)
 
     def _on_digests(self, answered: Digests) -> None:
-        asked, digests = self._digests.popleft(), answered.digests
-        for answer, ours, theirs in zip(asked.answers, asked.ours, digests, strict=True):
-            answer(theirs, ours)
+        digests, end = answered.digests, 0
+        if len(digests) != self._digests[0].count:
+            raise ValueError(f"{len(digests)} digests answer {self._digests[0].count} questions")
+        for answer, ours in self._digests.popleft().parts:
+            answer(digests[end : (end := end + len(ours))], ours)
 
     def _on_records(self, answered: Records | Slots) -> None:
         try:
@@ -462,18 +468,18 @@ class Link:
         for asked in list(self._digests) if self.is_late else ():
             if not asked.is_late and self.turn.mono_s - asked.asked_s > LATE_S:
                 asked.is_late = True
-                for answer in asked.answers:
-                    answer(LATE, 0)
+                for answer, ours in asked.parts:
+                    _tell(answer, LATE, len(ours))
 
     def forget_digests(self) -> None:
         """Fail all pending questions for digests, and ignore their answers."""
-        asked = [answer for sent in self._digests for answer in sent.answers]
-        asked += [answer for _, answer, _ in self._questions]
+        asked = [(answer, len(ours)) for sent in self._digests for answer, ours in sent.parts]
+        asked += [(answer, len(keys)) for keys, answer, _ in self._questions]
         for sent in self._digests:
-            sent.answers = [_unheard] * len(sent.answers)
+            sent.parts = []
         self._questions = []
-        for digest_answer in asked:
-            digest_answer(None, 0)
+        for answer, count in asked:
+            _tell(answer, None, count)
 
 
 _HANDLERS: dict[type[Fields], Callable[[Link, Any], None]] = {
@@ -498,5 +504,6 @@ def _is_done(entry: AnswerEntry) -> bool:
     return entry.replies is not None
 
 
-def _unheard(theirs: int | None, ours: int) -> None:
-    """Ignore the digest."""
+def _tell(answer: DigestAnswer, news: int | None, count: int) -> None:
+    """Give `news` in place of so many digests."""
+    answer([news] * count, [0] * count)

@@ -39,6 +39,11 @@ def raw(values: Any) -> Any:
     return values if type(values) is list else msgspec.Raw(values.packed())
 
 
+def raw_each(lists: Sequence[Any]) -> list[msgspec.Raw]:
+    """The same for several of the core's lists, of which there is at least one."""
+    return [*map(msgspec.Raw, map(type(lists[0]).packed, lists))]
+
+
 def joined(values: Any) -> bytes:
     """Bytes that contain each value, to search all of them without decoding any."""
     return b"".join(values) if type(values) is list else values.packed()

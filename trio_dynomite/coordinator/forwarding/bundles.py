@@ -11,7 +11,7 @@ behind it, as in a transaction.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container
+from collections.abc import Callable, Container, Sequence
 from functools import partial
 from math import inf
 from typing import TYPE_CHECKING
@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING
 from attrs import define, field
 
 from trio_dynomite.cluster.links.link import LATE, RequestOptions
-from trio_dynomite.cluster.links.packed import raw
+from trio_dynomite.cluster.links.packed import raw_each
 from trio_dynomite.coordinator.forwarding.group import REFUSED, Failure, Group
 from trio_dynomite.coordinator.forwarding.parts import Replies, Whole, run_each, spec_of
 from trio_dynomite.coordinator.requests.internal_commands import PROBE
@@ -214,7 +214,7 @@ class Compared:
     """Who gets the replies, if they come from a peer. It counts as one client."""
     replies: PackedList = field(init=False)
     missing: int = 0
-    """Digests that have not arrived."""
+    """Replicas that have not answered."""
     unconfirmed: set[int] = field(factory=set)
     """The places of clients whose keys differ on another replica, or whose comparison failed."""
 
@@ -236,24 +236,23 @@ class Compared:
         self.replies, keys, digests = read
         if replica_set.batch.effects:
             replica_set.batch.is_urgent = True  # else what was just written would seem to differ
-        links = [peer.link for peer in replica_set.compared(level) if peer.link is not None]
-        self.missing = len(keys) * len(links)
         forwarder.load.begin(self.requests.size, len(self.requests))
         forwarder.deadlines.watch(self, forwarder.turn.mono_s)
-        for at, (asked, digest) in enumerate(zip(keys, digests, strict=True)):
-            asked, answered = raw(asked), partial(self._compared, at)
-            for link in links:
-                link.ask_digest(asked, answered, digest)
+        asked = raw_each(keys)
+        for peer in replica_set.compared(level):
+            if peer.link is not None:
+                self.missing += 1
+                peer.link.ask_digests(asked, self._compared, digests)
         return True
 
-    def _compared(self, at: int, theirs: int | None, ours: int) -> None:
+    def _compared(self, theirs: Sequence[int | None], ours: Sequence[int]) -> None:
         if self.missing <= 0:
             return  # it did not wait for this one
-        if theirs == LATE:
-            self._hurry()
-            return
         if theirs != ours:
-            self.unconfirmed.add(at)
+            if theirs[0] == LATE:
+                self._hurry()
+                return
+            self.unconfirmed.update([at for at, digest in enumerate(ours) if theirs[at] != digest])
         self.missing -= 1
         if not self.missing:
             if self.forwarder.router.keyspace.store.health.has_unstored:  # since they have run

@@ -13,6 +13,7 @@ read to the primary.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -120,11 +121,12 @@ class Comparison:
         # Our digest includes all writes of this turn. If they were held back, the peer would seem to differ.
         self.replica_set.batch.is_urgent = True
         self.unanswered.append(peer)
-        peer.link.ask_digest(self._what, partial(self._compared, self.compared, peer))
+        peer.link.ask_digests([self._what], partial(self._compared, self.compared, peer))
 
-    def _compared(self, asked: list[Peer], peer: Peer, theirs: int | None, ours: int) -> None:
+    def _compared(self, asked: list[Peer], peer: Peer, its: Sequence[int | None], own: Sequence[int]) -> None:
         if self.is_over or asked is not self.compared:
             return
+        (theirs,), (ours,) = its, own
         if ours == UNREADABLE:
             self._fail(f"{self.level.name}: {cannot_read(self.comparing.replica.node.name)}")
             return

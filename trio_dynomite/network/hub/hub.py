@@ -56,7 +56,7 @@ class Quick(Protocol):
 READ = poller.IN | poller.PEER_CLOSED
 WRITE = poller.OUT
 _STAY_S = 0.01
-_LINGER_S = 0.002
+_LINGER_S = 0.005
 
 
 @define(eq=False)

@@ -78,7 +78,7 @@ def test_closed_link_immediately_fails_requests_that_cannot_succeed() -> None:
     read = pair.call(A, Level.DC_QUORUM, b"GET", b"other" + ours)
     there.link.fetch([ours], answers.append)
     there.link.sync([1], [0], answers.append)
-    there.link.ask_digest(ours, lambda theirs_, ours_: digests.append(theirs_))
+    there.link.ask_digests([ours], lambda theirs_, ours_: digests.extend(theirs_))
     pair.turn(A, lambda: there.near.close("the cable was cut"))
 
     assert [reply[:8] for reply in written] == [b"-UNKNOWN"]
@@ -105,7 +105,7 @@ def test_request_on_a_closed_link_fails_in_the_next_loop_iteration() -> None:
     pair.turn(A, lambda: there.near.close("the cable was cut"))
     there.link.fetch([b"k"], answers.append)
     there.link.sync([1], [0], answers.append)
-    there.link.ask_digest(b"k", lambda theirs, ours: answers.append(theirs))
+    there.link.ask_digests([b"k"], lambda theirs, ours: answers.extend(theirs))
     assert not answers
 
     pair.turn(A)
