@@ -345,9 +345,3 @@ def _series(settings: Settings, coordinator: Coordinator, turn: Turn) -> dict[st
         "turn": turn,
         "log": log_event,
     }
-
-
-def _slot_function(partitioner: Partitioner) -> Callable[[bytes], int]:
-    """Return the partitioner's `slot`, compiled if possible: a fetch calls it for each key."""
-    slot_of: Callable[[bytes], int] = compiled("ring", "slot_function", attrgetter("slot"))(partitioner)
-    return slot_of
