@@ -74,6 +74,11 @@ class Listing(Dates):
         count = self.record_count(first, last) - self._total(self.dead, first, last)
         return count - self.hidden.count(first, last)
 
+    @property
+    def dead_count(self) -> int:
+        """The number of records without a value."""
+        return self._total(self.dead, 0, len(self.dead) - 1)
+
     def record_count(self, first: int, last: int) -> int:
         """Count the records in these slots, with tombstones."""
         return sum(map(len, self.records[first : last + 1]))

@@ -116,7 +116,7 @@ class ServerEviction:
     def _weigh(self) -> None:
         """Estimate the bytes of the tombstones. Only keys are counted, so ask the server about some slots."""
         store, rng = self.store, self.coordinator.keyspace.rng
-        self.room.garbage = sum(store.dead[:]) * (_TOMBSTONE + 2 * self._key_bytes) + self._element_bytes
+        self.room.garbage = store.dead_count * (_TOMBSTONE + 2 * self._key_bytes) + self._element_bytes
         if self.coordinator.turn.mono_s < self._weigh_s:
             return
         self._weigh_s = inf

@@ -163,6 +163,6 @@ class EvictingStorm(Storm):
         for deleter in self._deleters:
             deleter.judge()
         for node in self.simulation.nodes.values():
-            used, tombstones = node.coordinator.eviction.used, sum(node.coordinator.store.dead[:])
+            used, tombstones = node.coordinator.eviction.used, node.coordinator.store.dead_count
             if used > 1.1 * _LIMIT or tombstones > _TOMBSTONES_MAX:
                 self.workload.fault(f"{node.name} ends with {used} bytes and {tombstones} tombstones")

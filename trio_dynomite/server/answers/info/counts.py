@@ -76,7 +76,7 @@ def count_fields(server: Server) -> Fields:
         "warm_up_records": sum([sync.records for sync in coordinator.cluster.syncs]),
         "clock_ahead_ms": coordinator.cluster.clocks.beyond_ms,
         "clock_is_off": int(coordinator.cluster.clocks.is_off),
-        "tombstones": sum(coordinator.store.dead),
+        "tombstones": coordinator.store.dead_count,
         "tombstones_collected": coordinator.repair.horizons.collector.collected,
         "tombstone_rounds": coordinator.repair.tombstones.rounds,
         "tombstones_held_by": ",".join(coordinator.repair.tombstones.held_by),
