@@ -36,6 +36,7 @@ _FORMS = """
     XACK X g i i; XREADGROUP GROUP g c COUNT n STREAMS X >; XREADGROUP GROUP g c STREAMS X 0; XPENDING X g
     XADD X next e e & XREADGROUP GROUP g c BLOCK 0 COUNT 2 STREAMS X >; XINFO STREAM X FULL; XCLAIM X g c 0 i
     XPENDING X g - + 9 c; XAUTOCLAIM X g c 0 i COUNT 1; XGROUP DELCONSUMER X g bob; XACK X g last
+    DEL K none K; EXISTS K none K; UNLINK K text
     EXISTS K; DEL K; EXPIRE K n; PEXPIRE K 500; PERSIST K; SET text e; INCR text; HGET K e; LPUSH K e; PING
 """
 FORMS = [form.strip() for line in _FORMS.strip().splitlines() for form in line.split(";")]

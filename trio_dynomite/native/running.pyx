@@ -10,7 +10,7 @@ from libc.stdint cimport int64_t, uint8_t, uint64_t
 
 from trio_dynomite.native.buffers cimport Buffer, Packed, add, add_array, add_integer
 from trio_dynomite.native.clients cimport ReplicaSet
-from trio_dynomite.native.commands cimport ALL, ARRAY, SUM
+from trio_dynomite.native.commands cimport ALL, ARRAY, SUM, Native
 from trio_dynomite.native.effects cimport Effects
 from trio_dynomite.native.eviction cimport Evictor
 from trio_dynomite.native.fields cimport assign, field_of, read
@@ -172,7 +172,7 @@ cdef class Runner:
         cdef Keyspace keyspace = self.keyspace
         cdef size_t before = out.size
         cdef uint64_t hits = keyspace.hits, misses = keyspace.misses
-        cdef bint may_use_collection = command.on_collection != NULL and not self.wants_events and self.cache is None
+        cdef bint may_use_collection = _may_use_collection(self, command)
         if command.native == NULL and not may_use_collection:
             return 0
         if command.writes:
@@ -200,7 +200,7 @@ cdef class Runner:
 
     cdef int _run_on_collection(self, Command command, Request* request, Buffer* out, int resp) except -1:
         cdef Place place
-        if request.count > command.on_collection.most or self.keyspace.merger is None:
+        if request.count > command.on_collection.most:
             return 0
         if request.last > request.first:
             self.placer.ring.locate(request.args[request.first + 1], request.sizes[request.first + 1], &place)
@@ -214,12 +214,16 @@ cdef class Runner:
         cdef Entry* entry
         cdef Request one
         cdef size_t before
+        cdef Native* native = command.native
         # Everything that could stop a write is checked first: Python would repeat it for all keys.
         while at < request.count:
             self.placer.ring.locate(request.args[at], request.sizes[at], &places[at])
             entry = self.keyspace.table.find(places[at].slot, request.args[at], request.sizes[at])
             if entry != NULL and entry.form & IS_OBJECT:
-                return 0
+                # Only the first key may be a collection, since nothing has changed yet if its function declines.
+                if at > 1 or command.many != SUM or not _may_use_collection(self, command):
+                    return 0
+                native = command.on_collection
             if command.writes and self._has_expiry_event(places[at].slot, request.args[at], request.sizes[at]):
                 return 0
             at += step
@@ -232,9 +236,10 @@ cdef class Runner:
             one.args[1], one.sizes[1] = request.args[at], request.sizes[at]
             if step == 2:
                 one.args[2], one.sizes[2] = request.args[at + 1], request.sizes[at + 1]
-            if not command.native.run(self.keyspace, places[at].slot, &one, out, resp):
-                assert not command.writes
+            if not native.run(self.keyspace, places[at].slot, &one, out, resp):
+                assert not command.writes or native != command.native
                 return 0
+            native = command.native
             if command.many == SUM:
                 total += out.data[before + 1] == c"1"  # the reply was :0 or :1
             if command.many != ARRAY:
@@ -277,6 +282,13 @@ cdef class Runner:
             self.has_news |= self.wants_events or (command.form == IRREGULAR and _may_have_sent(self, command))
             self._follow_time()
         return add(out, <const char*>reply, len(reply))
+
+
+cdef inline bint _may_use_collection(Runner runner, Command command) noexcept:
+    return (
+        command.on_collection != NULL and not runner.wants_events and runner.cache is None
+        and runner.keyspace.merger is not None
+    )
 
 
 cdef bint _may_have_sent(Runner runner, Command command) except -1:
