@@ -80,9 +80,10 @@ def _start_members(stage: Stage) -> None:
 
 
 def _has_small_new_rack(stage: Stage) -> bool:
-    """Such a rack waits for more nodes, or for `rebalance`."""
-    sizes, old = Counter(map(rack_of, stage.members)), set(map(rack_of, stage.settled_members))
-    return any([sizes[rack] < max([sizes[one] for one in old]) for rack in sizes.keys() - old])
+    """Such a rack waits for more nodes, or for `rebalance`. One that all its nodes have left is new again."""
+    sizes = Counter([rack_of(name) for name in stage.members if name not in stage.leaving])
+    old = {rack_of(name) for name in stage.settled_members if name not in stage.leaving}
+    return any([sizes[rack] < sizes[one] for rack in sizes.keys() - old for one in old])
 
 
 def _why_not_recovered(stage: Stage) -> str:
