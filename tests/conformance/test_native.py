@@ -253,7 +253,8 @@ def test_script_with_undeclared_keys_stays_in_the_core_on_rocksdb() -> None:
     asked(subject, wire, "XADD events * a 1", "LPUSH wait " + " ".join(map(str, range(200))))
     script = b"""local job = 'job:' .. redis.call('INCR', KEYS[1])
         redis.call('HSET', job, 'a', 1); redis.call('LPUSH', 'wait', job)
-        redis.call('XADD', 'events', 'MAXLEN', '~', 1000, '*', 'added', job); redis.call('DEL', job, job .. ':logs')
+        redis.call('XADD', 'events', 'MAXLEN', '~', 1000, '*', 'added', job)
+        redis.call('DEL', job, job .. ':logs')
         return redis.call('RPOPLPUSH', 'wait', 'active')"""
 
     said = replies(subject, wire, [encoded((b"EVAL", script, b"1", b"id"))] * 2)
