@@ -137,7 +137,12 @@ class History:
     def copy(self, node: str, *, is_behind: bool = False) -> Copy:
         """What a node has now. If it `is_behind`, it may lack the writes since the cluster has settled."""
         kept = [one for one in self._writes(node) if one.survives and node not in one.lost_by]
-        writes = {one: one.copies for one in kept if not is_behind or _is_everywhere(one)}
+        # What one rack of two acknowledges may still be only in the commit log.
+        writes = {
+            one: one.copies
+            for one in kept
+            if _is_everywhere(one) or not (is_behind or 2 * one.quorum == len(one.racks))
+        }
         far = [register for register in self.registers if register.datacenter != datacenter_of(node)]
         return Copy(self.tick(), writes, [one for at in far for one in at.writes if not one.is_gone])
 
