@@ -29,17 +29,17 @@ def make_hub(
     hub = Hub(lambda: raw.begin(*read_clocks()), raw.end, raw.has_more, on_error)
     hub.on_turn, hub.after, hub.on_wait = raw.server.statistics.durations.ended, raw.flushed, raw.ticker.look
 
+    def set_time() -> None:
+        coordinator.set_time(*read_clocks())
+
     def look_at_clock() -> None:
         if read_clocks()[1] - coordinator.turn.mono_s > LAPSE_S:
-            hub.begin()
+            set_time()
 
     coordinator.look_at_clock, hub.between = look_at_clock, coordinator.keep_time
     raw.server.on_error = on_error
     if native is not None:
         from trio_dynomite.native.poll import Loop  # compiled, or not
-
-        def set_time() -> None:
-            coordinator.set_time(*read_clocks())
 
         hub.quick = Loop(native.core, hub, set_time, coordinator.keep_pace, raw.is_unfinished, native.fail)
     return hub

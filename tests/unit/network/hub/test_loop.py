@@ -17,8 +17,11 @@ pytestmark = pytest.mark.skipif(why_missing() is not None, reason=f"no native co
 class Node(NativeSubject):
     """With this machine's clocks, as the loop reads them."""
 
+    ahead_s = 0
+
     def _read_clocks(self) -> tuple[int, float]:
-        return both_clocks()
+        now_ms, mono_s = both_clocks()
+        return now_ms + 1000 * self.ahead_s, mono_s + self.ahead_s
 
     def open_line(self, echo: int = 1) -> Line:
         near, far = socket.socketpair()
@@ -116,3 +119,18 @@ def test_what_a_failed_send_causes_is_sent_in_the_same_turn(node: Node) -> None:
     node.stay()
 
     assert other.read() == b"it is gone"
+
+
+def test_long_step_that_looks_at_the_clock_runs_no_other_step_within_itself(node: Node) -> None:
+    coordinator, done = node.server.coordinator, list[str]()
+
+    def long_step() -> None:
+        node.ahead_s += 1
+        coordinator.update_time()
+        done.append("long")
+
+    coordinator.turn.soon(long_step)
+    coordinator.turn.soon(lambda: done.append("next"))
+    node.hub.turn(lambda: None)
+
+    assert done == ["long", "next"]
