@@ -185,11 +185,12 @@ def test_a_long_pipeline_still_reads_and_deletes_on_full_nodes(cluster: SimClust
     assert (replies[::4], words_of(replies[2::4]), replies[3::4]) == ([1] * 40, ["OOM"] * 40, ["v"] * 40)
 
 
+@pytest.mark.parametrize("primary", [HERE, SLOW])
 def test_scripts_that_push_to_declared_keys_of_one_primary_share_a_round_trip(
-    native_cluster: SimCluster,
+    native_cluster: SimCluster, primary: str
 ) -> None:
     cluster, client = native_cluster, native_cluster.connect(HERE, QUORUM)
-    script = ["EVAL", "return redis.call('RPUSH', KEYS[1], 1)", "1", cluster.key_of(HERE, "queue")]
+    script = ["EVAL", "return redis.call('RPUSH', KEYS[1], 1)", "1", cluster.key_of(primary, "queue")]
     client.ask(script)
     cluster.delay(HERE, f"{SLOW} {THIRD}", 0.02, is_one_way=True)
 
@@ -223,6 +224,25 @@ def test_native_core_runs_a_push_that_has_waited_for_an_earlier_write(native_clu
     cluster.resume(SLOW)
     cluster.wait(0.1)
     assert (replies, cluster.info(HERE)["native_commands_processed"]) == ([1, 1], "2")
+
+
+@pytest.mark.parametrize("push", ["XADD QUEUE * f v", "EVAL redis.call('xadd',KEYS[1],'*',1,1) 1 QUEUE"])
+def test_an_entry_from_the_primary_is_not_read_before_this_nodes_copy_has_the_earlier_writes(
+    cluster: SimCluster, push: str
+) -> None:
+    job, client = cluster.key_of(SLOW, "job"), cluster.connect(HERE, ONE)
+    send(client, push, job, f"{{{job}}}:other")
+    cluster.wait(0.1)
+    cluster.delay(f"{HERE} {THIRD}", SLOW, 0.02, is_one_way=True)
+
+    send(client, f"SET JOB 1; {push}", job, f"{{{job}}}")
+    cluster.after(
+        0.015, lambda: cluster.connect(SLOW, ONE).send(f"SET {{{job}}}:busy 1")
+    )  # holds them back
+    found = worker(cluster, HERE, job, f"XREAD BLOCK 0 STREAMS {{{job}}} 0")
+    cluster.wait(0.3)
+
+    assert found == [1]
 
 
 def test_pushes_do_not_wait_for_writes_to_their_own_shard(cluster: SimCluster) -> None:

@@ -12,7 +12,7 @@ from trio_dynomite.cluster.links.acceptor import Answer
 from trio_dynomite.cluster.links.broadcast import Broadcasts
 from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.coordinator.all_keys.walk import Walker
-from trio_dynomite.protocol.calls import NodeCall, Survey, read_call
+from trio_dynomite.protocol.calls import Block, NodeCall, Survey, read_call
 from trio_dynomite.storage.keyspace import StoreKeyspace
 
 if TYPE_CHECKING:
@@ -32,6 +32,8 @@ class PeerCalls:
     update_time: Callable[[], None]
     locked_among: Callable[[Peer, Sequence[bytes | list[bytes]]], list[int]] = lambda peer, questions: []
     """As in `Recalls`."""
+    shown_by: Callable[[Block], int] = lambda call: 0
+    """As in `Blocking`."""
 
     def serve(self, acceptor: Acceptor, asked: list[RunEntry]) -> None:
         """Serve the calls of one RUN frame."""
@@ -58,6 +60,8 @@ class PeerCalls:
         def answer(value: Any) -> None:
             if is_now:
                 call.made(before)
+            if isinstance(message, Block) and isinstance(Block.read_answer(value), bytes):
+                call.clock = call.clock or self.shown_by(message)
             call.done(value)
 
         self.broadcasts.hear(call.acceptor, message, answer)

@@ -34,7 +34,7 @@ from trio_dynomite.native.table cimport EXEC, MULTI, PING, REGULAR, SESSION, TRA
 from trio_dynomite.native.tallies cimport Tallies
 
 from trio_dynomite.commands.long_replies import LongReply
-from trio_dynomite.commands.spec import MESSAGE, TO_STREAM
+from trio_dynomite.commands.spec import MESSAGE
 from trio_dynomite.commands.uses import USES, WALKS
 from trio_dynomite.data.containers import is_on_disk
 
@@ -51,7 +51,7 @@ cdef enum:
     PUSHED_BYTES = 1 << 16  # more unsent messages are left to Python, which limits them
     GROUP_BYTES = 4 * LONG_BYTES  # with more replies, the reads of a group go on one by one, within their limits
 
-cdef int _MESSAGE = MESSAGE, _TO_STREAM = TO_STREAM
+cdef int _MESSAGE = MESSAGE
 cdef int64_t _AHEAD_NS = 10_000_000
 """How long after the beginning of Python's turn the core may go on. Only Python checks the node's leases."""
 cdef int64_t _DRIFT_MS = 2
@@ -450,9 +450,7 @@ cdef class Core:
         cdef bint has_one_kind = not announces & (announces - 1)
         if not announces or not self.unanswered & ~(announces if has_one_kind else announces & _MESSAGE):
             return False
-        if replica_set is not self.unanswered_replica_set:
-            return True
-        return announces & (_TO_STREAM | _MESSAGE) and replica_set.is_away
+        return replica_set is not self.unanswered_replica_set
 
     cdef int _note_unanswered(self, ReplicaSet replica_set) except -1:
         """Note that the reply to the placed write comes later."""

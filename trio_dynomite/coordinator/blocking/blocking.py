@@ -41,6 +41,7 @@ from trio_dynomite.coordinator.requests.primary_reads import compare, reads_ever
 from trio_dynomite.coordinator.requests.request import NOBODY, ReplyTo, Request, options_of
 from trio_dynomite.coordinator.requests.router import ask
 from trio_dynomite.coordinator.requests.ticket import Ticket
+from trio_dynomite.data.effect import last_clock
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.calls import Block, Leave, Queued, Ready
 from trio_dynomite.protocol.replies import NULL_ARRAY, error, is_error
@@ -801,6 +802,15 @@ class Blocking:
             answer(acceptor.unless_outdated(reply))
         if was_held is not None:
             self._call_next(was_held)
+
+    def shown_by(self, call: Block) -> int:
+        """Return the clock of the last write that the reply to a peer's attempt may show, or 0 if all
+        replicas have it. The peer waits for its copy, so that its client finds what an entry announces."""
+        spec = INTERNAL.get(call.args[0]) or find(call.args)
+        assert spec is not None
+        replica_set = self.router.table.of_key(spec.keys(call.args)[0])
+        batches = () if spec.write else (replica_set.sent, replica_set.batch, replica_set.direct)
+        return max([last_clock(one.effects) for one in batches if one.effects and not one.origin], default=0)
 
     def _call_next(self, held: QueueEntry) -> None:
         """Call the next command in the queues: a reservation has ended."""

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 
 from attrs import define
 
-from trio_dynomite.commands.spec import ANNOUNCING, MESSAGE, TO_STREAM, CommandSpec, Routing
+from trio_dynomite.commands.spec import ANNOUNCING, MESSAGE, CommandSpec, Routing
 from trio_dynomite.coordinator.requests.internal_commands import AS, IN
 from trio_dynomite.data.databases import name_of
 
@@ -52,13 +52,9 @@ class Unanswered:
 
         Requests of one read and one replica set share their frames and their deadline, so they fail together.
         A later push could outlive a write, and reach the next primary. All replicas keep their order, and the
-        reply to a pop waits for the copy on its node. That of XREAD does not, and a script may call XADD.
+        reply to a blocking command waits for the copy on its node.
         """
-        if not depends(announces, self.kinds):
-            return False
-        if replica_set is None or replica_set is not self.replica_set:
-            return True
-        return bool(announces & (TO_STREAM | MESSAGE)) and not replica_set.is_primary
+        return depends(announces, self.kinds) and (replica_set is None or replica_set is not self.replica_set)
 
     def add_requests(self, router: Router, requests: Requests) -> None:
         """Like `add`, for any requests that have run together."""
