@@ -82,10 +82,11 @@ def back_up_memory(reader: Reader, port: int) -> None:
         run_as_shown(reader, "trio-dynomite backup --verify --from /mnt/backups", "memory", AS_ON_A_TERMINAL)
         flush(reader, "memory", client)
         run_as_shown(reader, "trio-dynomite restore --cluster --from /mnt/backups", "memory")
-        client.set("greeting", "mistake")
         (manifest,) = (reader.path / "shared").glob("*.json")
-        reader.shell(re.sub(r"\d+T[\d.]+Z", manifest.stem, reader.take("--replace")), folder="memory")
-        assert client.get("greeting") == b"hello"
+        for option in ("--replace", "--keys"):
+            client.set("greeting", "mistake")
+            reader.shell(re.sub(r"\d+T[\d.]+Z", manifest.stem, reader.take(option)), folder="memory")
+            assert client.get("greeting") == b"hello"
         follow_the_runbooks(reader, "memory")
 
 
@@ -123,7 +124,6 @@ def back_up_redis(reader: Reader, port: int) -> None:
         assert client.get("greeting") is None
 
 
-@pytest.mark.thorough
 def test_backups_of_each_engine_undo_a_flush_and_runbooks_work(tmp_path: Path, hold_ports: HoldPorts) -> None:
     port = hold_ports(30)[0]
     changes = {"db1": HOST, "8102": port, "7100": port, "7102": port + 2, "/mnt/backups": tmp_path / "shared"}
