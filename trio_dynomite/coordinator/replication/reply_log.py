@@ -10,12 +10,13 @@ from operator import attrgetter
 
 from attrs import define, field
 
+from trio_dynomite.coordinator.requests.ticket import RECORDS_BYTES
 from trio_dynomite.protocol.calls import Testimony
 from trio_dynomite.protocol.frames import decode_array
 from trio_dynomite.protocol.messages import ReplyRecords
 from trio_dynomite.turn import Turn
 
-_BYTES_MAX = 16 << 20
+_BYTES_MAX = RECORDS_BYTES
 """For each primary. The sender with the most records loses its oldest. So the last records between two nodes
 that have lost each other stay, however busy the others are."""
 _BYTES_A_FRAME = 400

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from attrs import define
 
 from trio_dynomite.cluster.links.packed import size_of
+from trio_dynomite.protocol.replies import error
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.links.acceptor import Acceptor
@@ -17,6 +18,11 @@ UNDONE = b"!undone\r\n"
 """In place of the reply to a request with a ticket: it has changed nothing, and may be sent again."""
 _IDLE_MAX, _IDLE_BYTES = 256, 4096
 """So many records of up to this size wait for a frame, although their requests have changed nothing."""
+RECORDS_BYTES = 16 << 20
+"""What a node keeps of one primary's records. A longer reply would only burden the replicas and the disk."""
+_NOT_KEPT = error(
+    "UNKNOWN the request has run, but its reply was too long to outlast the failure of its primary"
+)
 
 
 @define(eq=False)
@@ -43,8 +49,11 @@ class Ticket:
 
         A request without effects needs its record if a later write survives: it cannot run after that."""
         records = batch.reply_records.setdefault(self.acceptor.peer.node.id, [])
+        size = size_of(replies)
         if not batch.effects:
-            if size_of(replies) > _IDLE_BYTES:
+            if size > _IDLE_BYTES:
                 return
             del records[:-_IDLE_MAX]
+        elif size > RECORDS_BYTES:
+            replies = [_NOT_KEPT if len(one) * len(replies) > RECORDS_BYTES else one for one in replies]
         records.append((self.number, self.at, replies))
