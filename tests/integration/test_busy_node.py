@@ -1,4 +1,4 @@
-"""A process in one long step keeps its peers waiting, and the client of a large transaction, from threads."""
+"""Long steps and large pipelines keep peers and clients waiting, and end in no timeout."""
 
 import pytest
 import redis
@@ -47,3 +47,16 @@ def test_a_large_transaction_outlasts_the_timeout_of_its_client(at_primary, tmp_
                 pipeline.set(f"item:{number}", number)
 
             assert pipeline.eval(ONE_LONG_STEP, 1, "key").execute()[-1] == 1
+
+
+def test_a_pipeline_with_more_replies_than_client_output_runs_once(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    with setups.started("cache") as setup, client(setup.nodes[1]) as connected:
+        values = [bytes([number]) * 500_000 for number in range(200)]
+        pipeline = connected.pipeline(transaction=False).incr("runs")
+        for value in values:
+            pipeline.set("key", value).get("key")
+
+        replies = pipeline.execute()
+
+        assert (replies[0], replies[2::2] == values, connected.incr("runs")) == (1, True, 2)

@@ -81,6 +81,7 @@ cdef class Socket:
     cdef Client client
     cdef Tls tls  # None without TLS
     cdef object write  # gives Python the bytes that the socket did not accept
+    cdef bytearray spool  # as in `Channel`
 
 
 @cython.final
@@ -101,10 +102,10 @@ cdef class Loop:
         self.set_time, self.keep_pace, self.is_unfinished, self.fail = set_time, keep_pace, is_unfinished, fail
         self.waiting, core.tallies.stopwatch = core.turn.waiting, _monotonic_ns
 
-    def add(self, int fd, Client client not None, Tls tls, write) -> None:
+    def add(self, int fd, Client client not None, Tls tls, write, bytearray spool not None) -> None:
         """Serve a client whenever it is free."""
         cdef Socket socket = Socket()
-        socket.fd, socket.client, socket.tls, socket.write = fd, client, tls, write
+        socket.fd, socket.client, socket.tls, socket.write, socket.spool = fd, client, tls, write, spool
         client.fd = fd
         while len(self.sockets) <= fd:
             self.sockets.append(None)
@@ -206,7 +207,7 @@ cdef class Loop:
         """Read once from a client, and let the core serve it. Return False if Python must read."""
         cdef Client client = socket.client
         cdef const uint8_t* data = _input
-        if not self.core.may_serve(client):
+        if socket.spool or not self.core.may_serve(client):
             return False
         cdef bint is_long = socket.tls is None and client.start.size and client.wanted > client.start.size + APART_BYTES
         cdef ssize_t size = self._read_on(socket) if is_long else recv(socket.fd, _input, READ_BYTES, 0)

@@ -62,7 +62,7 @@ class Listeners:
         def listen(port: int, serve: Callable[[Channel, str], None]) -> Listener:
             listener = Listener(self.hub, own.host, port, serve, limits.client_output, store.gate)
             listener.traffic, listener.keepalive_s = server.statistics.traffic, lambda: server.keepalive_s
-            listener.on_no_room = self._count_no_room
+            listener.on_no_room, listener.spool_max = self._count_no_room, limits.client_input
             return listener
 
         def add(
@@ -76,7 +76,7 @@ class Listeners:
 
         self.peers = listen(own.peer_port, entrance.accept)
         self.peers.output_max, self.peers.gate = 2 * limits.peer_output, store.peer_gate
-        self.peers.traffic = server.statistics.peer_traffic
+        self.peers.traffic, self.peers.spool_max = server.statistics.peer_traffic, 0
         is_tls = "client_port" in instead
         ports = own.client_port, own.client_tls_port
         add(self.clients, ports, self._accept_client, _PLAIN_REDIS, is_tls=is_tls)

@@ -58,7 +58,7 @@ def open_client(hub: Hub, session: Paced, pipe: Channel | TlsPipe, channel: Chan
 
             tls = Tls(pipe.tls, pipe.incoming, pipe.outgoing)
             client.resume = _followed_by(client.resume, pipe.read_on)
-        cast("Loop", hub.quick).add(channel.fd, client, tls, channel.write)
+        cast("Loop", hub.quick).add(channel.fd, client, tls, channel.write, channel.spool)
     pipe.open(session)
 
 

@@ -10,6 +10,7 @@ import socket
 import sys
 import time
 from collections.abc import Callable
+from functools import partial
 
 from attrs import define, field
 
@@ -46,6 +47,7 @@ class Listener:
     output_max: int = 64 << 20
     gate: Gate | None = None
     """Holds output back until storage has confirmed the writes."""
+    spool_max: int = field(default=0, kw_only=True)
     traffic: Traffic = field(factory=Traffic, kw_only=True)
     keepalive_s: Callable[[], int] = field(kw_only=True, default=lambda: 0)
     """After how many seconds of silence the system asks whether the other side is there; 0: never."""
@@ -114,9 +116,8 @@ class Listener:
             sock.close()
 
     def _channel(self, sock: socket.socket) -> Channel:
-        if self.gate is None:
-            return Channel(self.hub, sock, output_max=self.output_max, traffic=self.traffic)
-        return GatedChannel(self.hub, sock, output_max=self.output_max, gate=self.gate, traffic=self.traffic)
+        make = Channel if self.gate is None else partial(GatedChannel, gate=self.gate)
+        return make(self.hub, sock, self.output_max, spool_max=self.spool_max, traffic=self.traffic)
 
     def close(self, reason: str = "") -> None:
         """Listen no more."""

@@ -28,7 +28,7 @@ _JOIN_BYTES = 1 << 20
 _JOIN_PARTS = 64
 _BROKEN = poller.ERR | poller.HUP
 READING = (True, False)
-"""Wait for input only."""
+"""Wait for input only, and give it to the handler."""
 _NO_LINGER = struct.pack("ii", 1, 0)
 _buffer = bytearray(_READ_BYTES)
 _view = memoryview(_buffer)
@@ -61,7 +61,11 @@ class Channel:
     handler: Handler = field(init=False)
     fd: int = field(init=False)
     output_max: int = 64 << 20
-    """With more unsent bytes, the channel stops reading."""
+    """With more unsent bytes, the handler gets no input."""
+    spool_max: int = field(default=0, kw_only=True)
+    """So many bytes are still taken from the socket meanwhile: some clients send all before they read."""
+    spool: bytearray = field(factory=bytearray, init=False)
+    """Those bytes. The handler gets them before any others."""
     traffic: Traffic = field(factory=Traffic, kw_only=True)
     """Counts its bytes."""
     _out: list[bytes] = field(factory=list)
@@ -102,34 +106,65 @@ class Channel:
         if event & poller.OUT:
             self.room_made += 1
             self.flush()
-        if event & ~poller.OUT and not self.is_closed:
-            if self._watched[0] and not self._held:
-                self._read()
-            elif event & _BROKEN:
-                self.close(Lost("connection lost"))
+        if self.is_closed or not (event & ~poller.OUT or self.spool):
+            return
+        if self._is_spooling:
+            self._fill_spool()
+        elif self._watched[0] and not self._held:
+            self._read()
+        elif event & _BROKEN:
+            self.close(Lost("connection lost"))
+
+    @property
+    def _is_spooling(self) -> bool:
+        return self._is_full and len(self.spool) < self.spool_max
+
+    def _fill_spool(self) -> None:
+        try:
+            size = self.sock.recv_into(_buffer)
+        except BlockingIOError:
+            return
+        except OSError:  # sending fails, too
+            size = 0
+        self.traffic.received += size
+        self.spool += _view[:size]
+        if not size:  # `_read` meets the end again
+            self.spool_max = 0
+        self._watch()
+
+    def _receive(self, most: int) -> bytes:
+        if not self.spool:
+            size = self.sock.recv_into(_buffer, most)
+            self.traffic.received += size
+            return bytes(_view[:size])
+        data = bytes(self.spool[:most])
+        del self.spool[:most]
+        if not self.spool:
+            self._watch()
+        return data
 
     def _read(self) -> None:
         if self.client is not None and self.waits_for_core():
             return
         try:
-            size = self.sock.recv_into(_buffer, self.marked and min(self.marked, _READ_BYTES))
+            data = self._receive(min(self.marked or _READ_BYTES, _READ_BYTES))
         except BlockingIOError:
             return
         except OSError as error:
             self.close(Lost(error.strerror or "connection lost"))
             return
-        if size:
-            self.traffic.received += size
-            self.handler.received(bytes(_view[:size]))
+        if data:
+            self.handler.received(data)
             if self.marked:
-                self.marked -= size
+                self.marked -= len(data)
         elif not self.answers_first():
             self.close(Lost("closed by the other side"))
 
     def mark(self) -> None:
         """Mark the bytes that have arrived and are not read yet. They are read apart from later ones."""
         if not self.is_closed:
-            (self.marked,) = struct.unpack("i", fcntl.ioctl(self.fd, termios.FIONREAD, bytes(4)))
+            (unread,) = struct.unpack("i", fcntl.ioctl(self.fd, termios.FIONREAD, bytes(4)))
+            self.marked = len(self.spool) + unread
 
     def waits_for_core(self) -> bool:
         """Pause reading if the native core has work of this client, which the connection's end would drop."""
@@ -218,14 +253,15 @@ class Channel:
 
     def _watch(self) -> None:
         unsent = self.unsent
-        wanted = (not self._held and unsent <= self.output_max, self._pending is not None)
+        is_drained = self._is_full and unsent <= self.output_max // 2
+        self._is_full = unsent > self.output_max or (self._is_full and not is_drained)
+        reads = not self._held and unsent <= self.output_max and not (self._is_full and self.spool_max)
+        # A socket that can be written to wakes the hub for the spool.
+        wanted = (reads or self._is_spooling, self._pending is not None or (reads and bool(self.spool)))
         if wanted != self._watched:
-            self._watched = READING if wanted == READING else wanted
             self.hub.watch(self, read=wanted[0], write=wanted[1])
-        if unsent > self.output_max:
-            self._is_full = True
-        elif self._is_full and unsent <= self.output_max // 2:
-            self._is_full = False
+        self._watched = READING if wanted == READING and not self._is_full else wanted
+        if is_drained:
             self.handler.drained()
 
     def hold(self, held: bool) -> None:
@@ -275,6 +311,7 @@ class Channel:
         self.hub.remove(self)
         end(self.sock)
         self._out.clear()
+        self.spool.clear()
         self._pending = None
         handler = self.handler
         # Breaks the reference cycle, so no garbage collection is needed.
