@@ -35,10 +35,16 @@ class Keyspace:
     clock: Clock = field(factory=Clock)
 
 
+class Blocking:
+    def of(self, session: object) -> None:
+        """No client is blocked."""
+
+
 @define(eq=False)
 class Coordinator:
     turn: Turn = field(factory=lambda: Turn(1_000_000))
     keyspace: Keyspace = field(factory=Keyspace)
+    blocking: Blocking = field(factory=Blocking)
 
 
 @define(eq=False)

@@ -116,9 +116,8 @@ def after_change(server: Server, changed: Iterable[User], asking: Session | None
 
 def _check_blocked(session: Session) -> None:
     server = session.server
-    if (blocked := server.coordinator.blocking.of(session)) is None or (
-        request := session.last_blocking
-    ) is None:
+    blocked = server.coordinator.blocking.of(session)  # it takes a pop over from the native core
+    if blocked is None or (request := session.last_blocking) is None:
         return
     denial = gate.denial(server.users, session.user, *request, session.database)
     if denial is not None:
