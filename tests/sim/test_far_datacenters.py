@@ -87,9 +87,9 @@ def test_a_repair_of_far_storage_servers_takes_few_round_trips() -> None:
     assert cluster.ask("x1", "DBSIZE", level=ONE) == len(keys)
 
 
-@pytest.mark.thorough
+@pytest.mark.sampled
 @pytest.mark.parametrize(
-    ("size", "has_core", "round_trips"), [(2000, False, 5), (20_000, False, 5), (2000, True, 6)]
+    ("size", "has_core", "round_trips"), [(2000, True, 6), (2000, False, 5), (20_000, False, 5)]
 )
 def test_a_large_hash_that_both_datacenters_write_is_compared_in_few_round_trips(
     size: int, has_core: bool, round_trips: int

@@ -162,8 +162,9 @@ class Serving:
         replica_set, writes = (None, False) if bundles is None else bundles.core.place(requests)
         if bundles is None or replica_set is None or not replica_set.serves:
             return False
-        if not writes:
-            return bundles.serve_reads(replica_set, options, requests, answer)
+        if not writes:  # after a difference, Python would ask the other datacenters once more
+            is_near = options[0] is not Level.DC_EACH_SAFE_QUORUM
+            return is_near and bundles.serve_reads(replica_set, options, requests, answer)
         if not replica_set.is_ready or replica_set.acks[options[1]] < 0:
             return False
         before = self.router.keyspace.clock.last
