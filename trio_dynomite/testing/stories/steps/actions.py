@@ -61,6 +61,7 @@ def undrain(stage: Stage, name: Node) -> None:
 
 def backup(stage: Stage, label: NewLabel, *names: Node) -> None:
     """Back up running nodes under a label, or stopped ones that are named: `backup monday a1`."""
+    stage.require_within_limits(not stage.is_cold, "settle first: reads at DC_ONE expect the constant keys")
     there = [*stage.serving, *(stage.stopped if names and not stage.story.has_limits else ())]
     able = [name for name in there if stage.storages[name] not in ("memory", "rocksdb")]
     for name in among(names, able, "serving, with other storage than memory or rocksdb"):
