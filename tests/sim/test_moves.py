@@ -193,7 +193,7 @@ def test_joining_node_copies_at_the_configured_rate_and_its_death_costs_no_repli
     cluster.wait(2)
 
     cluster.kill("a2 c1")
-    cluster.wait(8)  # `status` reports a move that is stuck for 5 s
+    cluster.wait(12)  # `status` reports a move 5 s after one of its periodic checks has found it stuck
 
     assert (ring(cluster), values(cluster)) == (before, {VALUE})
     assert "a2 does not answer: start it, or remove it" in detail(cluster, "a1", "move_stuck")

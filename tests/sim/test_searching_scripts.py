@@ -65,7 +65,7 @@ def test_script_that_follows_keys_from_a_hot_key_starves_no_writer_and_ends_or_g
 ) -> None:
     cluster, client = with_chain(0.003 if ends else 0.006)
     replies, writer = client.send(["EVAL", CHAIN, "1", "almond", str(steps)]), cluster.connect("a1")
-    for start in range(100, 2000, 100):
+    for start in [*range(100, 2000, 100)] * 2:
         assert replies or writer.ask(f"SET almond {start}") == "OK"
     assert int(replies[0]) % 100 == steps if ends else "pass the keys in KEYS" in replies[0], replies
 

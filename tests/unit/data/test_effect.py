@@ -80,7 +80,7 @@ def test_newer_ttl_survives_an_older_replicated_append() -> None:
     ],
 )
 def test_patches_do_what_append_and_setrange_do(value: bytes, operation: list[object], result: bytes) -> None:
-    assert patched(value, operation) == result
+    assert patched(value, operation, may_divide=False) == result
 
 
 def test_replicated_increment_applies_once_and_only_to_its_base_version() -> None:

@@ -1,5 +1,6 @@
 """A forecast takes steps in proportion to its uses, and a walk holds a bounded number of bytes."""
 
+import gc
 import sys
 from contextlib import closing
 from itertools import chain
@@ -22,11 +23,13 @@ def lines_of(function, *args) -> int:
         lines += event == "line"
         return count
 
+    gc.disable()  # its callbacks and finalizers would count
     sys.settrace(count)
     try:
         function(*args)
     finally:
         sys.settrace(former)
+        gc.enable()
     return lines
 
 
