@@ -75,6 +75,20 @@ def test_a_pipeline_outlasts_the_long_work_of_the_node_that_has_locked_its_key(l
     assert replies == [1, 1, 2, 2]
 
 
+@pytest.mark.parametrize("working", ["a1", "a1 c1"])
+def test_status_calls_no_keys_unavailable_because_of_long_work(working: str) -> None:
+    cluster, kinds = started(), set()
+    cluster.work(working, LONG_S)
+    until_s = cluster.now_s + LONG_S + 2.0
+    while cluster.now_s < until_s:
+        kinds |= set(cluster.problems("b1"))
+        cluster.wait(0.2)
+
+    assert "node_busy" in kinds
+    assert "keys_unavailable" not in kinds
+    assert cluster.problems("b1") == {}
+
+
 def test_a_node_that_is_stopped_during_long_work_is_replaced_in_the_usual_time() -> None:
     cluster = started()
     cluster.work("a1", 60.0)

@@ -94,10 +94,10 @@ class Observer:
         return result
 
     def _settings(self) -> Settings:
-        settings, moves = self.server.settings, self.server.coordinator.moves
+        settings, coordinator = self.server.settings, self.server.coordinator
+        moves, routing = coordinator.moves, coordinator.homes.routing
         peers, cluster_map = moves.roster.peers, moves.members.cluster_map
         shares = cluster_map.shares if cluster_map else ()
-        routing = self.server.coordinator.homes.routing
         return Settings(
             hint_window_s=settings.hints.max_window,
             listed=frozenset([node.name for node in settings.nodes if node.may_be_first]),
@@ -107,6 +107,7 @@ class Observer:
             unneeded=frozenset(filter(moves.is_unneeded, peers)),
             hanging=frozenset([name for name, peer in peers.items() if peer.hangs]),
             former_homes=frozenset(routing.homing.former_homes if routing.awaited else ()),
+            was_paused=coordinator.deadlines.was_paused(coordinator.turn.mono_s),
             platform=self.platform,
         )
 
