@@ -18,9 +18,8 @@ def main(arguments: list[str] | None = None) -> None:
         "--only",
         nargs="+",
         choices=[*names, *PARTS],
-        default=names,
         metavar="NAME",
-        help=f"workloads, by default all: {', '.join(names)}; or parts: {', '.join(PARTS)}",
+        help=f"workloads: {', '.join(names)}; or parts: {', '.join(PARTS)}; default: setups, workloads",
     )
     parser.add_argument("--rounds", type=int, default=9, help="turns of each server; default 9")
     parser.add_argument("--seconds", type=float, default=0.5, help="the length of a turn; default 0.5")
@@ -30,6 +29,7 @@ def main(arguments: list[str] | None = None) -> None:
         "--beside", type=Path, metavar="CHECKOUT", help="compare workloads with another version"
     )
     options = parser.parse_args(arguments)
+    options.only = options.only or (names if options.beside else ["setups", *names])
     if options.beside and not any(options.beside.glob("trio_dynomite/native/*.so")):
         parser.error(f"{options.beside} has no compiled core: run `sh scripts/venv.sh` in that checkout")
     if options.beside and PARTS.keys() & options.only:

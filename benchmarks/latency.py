@@ -10,7 +10,7 @@ from benchmarks.measure import Plan, Sample, Side, take_turns
 from benchmarks.pipelines import Pipelines, Site
 from benchmarks.servers import ONE_NODE, RACKS_QUORUM, Server
 from benchmarks.slots import primaries
-from benchmarks.tables import Figures, markdown_table, paragraph, rounded
+from benchmarks.tables import Figures, markdown_table, rounded
 from benchmarks.workloads import Workload
 
 KEYS = 100_000
@@ -28,7 +28,7 @@ Results = Mapping[tuple[str, str], Sequence[Sample]]
 
 
 def measure(plan: Plan) -> Figures:
-    """The answer in a few sentences, and the tables behind it."""
+    """A table for each of the two."""
     with servers.cluster(ONE_NODE) as node, servers.valkey() as valkey:
         single = dict(_compare([servers.processes(node), valkey], plan))
     with (
@@ -39,7 +39,6 @@ def measure(plan: Plan) -> Figures:
         nodes = servers.processes([primary, *(node for node in racks if node is not primary)])
         quorum = dict(_compare([nodes, valkeys], plan))
     return {
-        "answer": answer(single, quorum),
         "data": f"The requests use {plan.scaled(KEYS):,} keys in memory, with values of {VALUE_BYTES} bytes.",
         "one-node": table(single),
         "three-racks": table(quorum),
@@ -75,15 +74,18 @@ def _per_core(sample: Sample) -> str:
     return rounded(1e6 / sample.cpu_us)
 
 
-def _rate(sample: Sample) -> str:
+def rate(sample: Sample) -> str:
+    """The requests a second."""
     return rounded(sample.result.rps)
 
 
-def _median(sample: Sample) -> str:
+def median_us(sample: Sample) -> str:
+    """The median latency."""
     return rounded(1000 * sample.result.p50_ms)
 
 
-def _tail(sample: Sample) -> str:
+def tail_us(sample: Sample) -> str:
+    """The 99th percentile of the latency."""
     return rounded(1000 * sample.result.p99_ms)
 
 
@@ -91,27 +93,11 @@ def table(results: Results) -> str:
     """One row for each load and command, with Valkey's figures in parentheses."""
     head = ["Load", "Command", "Requests a second", "For each core", "Median, µs", "99th percentile, µs"]
     rows = [
-        [load, f"`{command}`", *(f"{of(ours)} ({of(theirs)})" for of in (_rate, _per_core, _median, _tail))]
+        [
+            load,
+            f"`{command}`",
+            *(f"{of(ours)} ({of(theirs)})" for of in (rate, _per_core, median_us, tail_us)),
+        ]
         for (load, command), (ours, theirs) in results.items()
     ]
     return markdown_table([head, *rows])
-
-
-def answer(single: Results, quorum: Results) -> str:
-    """The main figures, as a list of sentences."""
-    lines = []
-    for setup, results in (("One node", single), ("Three racks at `DC_QUORUM`", quorum)):
-        get, put = ({load: results[load, name][0] for load in (ALONE, BUSY, PIPELINED)} for name in COMMANDS)
-        lines.append(
-            f"**{setup}:** a core serves {_per_core(get[BUSY])} `GET` or {_per_core(put[BUSY])} `SET` a "
-            f"second from {BUSY}, and {_per_core(get[PIPELINED])} or {_per_core(put[PIPELINED])} in "
-            f"pipelines. One `SET` at a time takes {_median(put[ALONE])} µs (99th percentile: "
-            f"{_tail(put[ALONE])} µs). With {BUSY} at full load, it takes {_median(put[BUSY])} µs "
-            f"({_tail(put[BUSY])} µs)."
-        )
-    busy, alone = single[BUSY, "SET"][1], single[ALONE, "SET"][1]
-    lines.append(
-        f"**One Valkey**, in the same run: a core serves {_per_core(busy)} `SET` a second from {BUSY}. One "
-        f"at a time takes {_median(alone)} µs ({_tail(alone)} µs)."
-    )
-    return "\n".join(paragraph(f"* {line}", indent="  ") for line in lines)

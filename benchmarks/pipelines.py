@@ -63,6 +63,8 @@ class Pipelines:
     workload: Workload
     site: Site
     in_flight: int
+    takes_turns: bool = False
+    """Whether only one connection sends at a time, one after the other."""
     prepared: list[tuple[int, list[Pipeline]]] = field(init=False)
     """The port and the pipelines of each connection."""
 
@@ -85,7 +87,7 @@ class Pipelines:
     @property
     def batch(self) -> int:
         """The number of operations in flight."""
-        return self.workload.connections * self.in_flight
+        return self.in_flight * (1 if self.takes_turns else self.workload.connections)
 
     @contextmanager
     def connected(self) -> Iterator[Run]:
@@ -102,7 +104,8 @@ class Pipelines:
     def _run(self, poll: select.epoll, lines: Mapping[int, _Line], operations: int) -> LoadResult:
         began_s, count = time.perf_counter(), operations // self.in_flight
         latencies: list[float] = []
-        for line in lines.values():
+        following, at_once = itertools.cycle(lines.values()), self.batch // self.in_flight
+        for line in itertools.islice(following, at_once):
             self._send(line)
         while len(latencies) < count:
             if not (ready := poll.poll(_SILENCE_S)):
@@ -111,8 +114,8 @@ class Pipelines:
                 line.missing -= line.client.count_replies()
                 if not line.missing:
                     latencies.append(time.perf_counter() - line.began_s)
-                    if len(latencies) + len(lines) <= count:
-                        self._send(line)
+                    if len(latencies) + at_once <= count:
+                        self._send(next(following) if self.takes_turns else line)
         return summary(latencies, operations, time.perf_counter() - began_s)
 
     def _send(self, line: _Line) -> None:

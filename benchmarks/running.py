@@ -15,10 +15,13 @@ from benchmarks import (
     datacenters,
     elements,
     failover,
+    jobs,
     large,
     latency,
     recovery,
+    scaling,
     servers,
+    setups,
     spanning,
     stored,
 )
@@ -28,6 +31,8 @@ from trio_dynomite.native import why_missing
 
 TOP = Path(__file__).parents[1]
 PARTS: Mapping[str, Callable[[Plan], Figures]] = {
+    "setups": setups.measure,
+    "jobs": jobs.measure,
     "requests": latency.measure,
     "memory": elements.measure,
     "storage": stored.measure_cpu,
@@ -39,6 +44,7 @@ PARTS: Mapping[str, Callable[[Plan], Figures]] = {
     "copy": recovery.measure_copy,
     "snapshot": recovery.measure_snapshot,
     "backup": backups.measure,
+    "scaling": scaling.measure,
 }
 """The measurements other than workloads."""
 

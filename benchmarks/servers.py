@@ -7,14 +7,17 @@ directory at the end. Exceptions get notes with the state of each server.
 import contextlib
 import shutil
 import subprocess
+import sys
 import tempfile
 import time
 from collections.abc import Iterable, Iterator, Sequence
+from functools import partial
 from pathlib import Path
 
 from attrs import frozen
 
 from benchmarks.wire import Client, ReplyError, parse_info
+from trio_dynomite import config
 from trio_dynomite.model import Level
 from trio_dynomite.testing.local import HOST, LocalCluster, LocalNode, Sections, held_ports, wait_until
 
@@ -57,7 +60,9 @@ class Shape:
 ONE_NODE = Shape(name="1-node", racks=1, level=Level.DC_ONE)
 RACKS_QUORUM = Shape(name="3-racks-quorum", racks=3, level=Level.DC_QUORUM)
 IN_MEMORY = ("--bind", HOST, "--save", "", "--appendonly", "no", "--repl-diskless-sync-delay", "0")
+SYNCED = ("--appendonly", "yes", "--appendfsync", "always")
 VALKEY_PRIMARIES = 3
+_PORTS_OF_SETUP = 30
 
 
 @contextlib.contextmanager
@@ -67,18 +72,19 @@ def redis() -> Iterator[Server]:
         yield server
 
 
-def valkey(replicas: int = 0) -> contextlib.AbstractContextManager[list[Server]]:
-    """A Valkey without persistence, followed by its asynchronous replicas."""
-    return _replicated(valkey_program(), replicas)
+def valkey(replicas: int = 0, *, is_synced: bool = False) -> contextlib.AbstractContextManager[list[Server]]:
+    """A Valkey, followed by its asynchronous replicas. They save nothing, or sync before each reply."""
+    return _replicated(valkey_program(), replicas, SYNCED if is_synced else ())
 
 
 @contextlib.contextmanager
-def _replicated(program: str, replicas: int) -> Iterator[list[Server]]:
+def _replicated(program: str, replicas: int, options: Sequence[str] = ()) -> Iterator[list[Server]]:
     with held_ports(1 + replicas) as ports:
         commands = []
         for port in ports:
             follows = () if port == ports[0] else ("--replicaof", HOST, str(ports[0]))
-            argv = (program, "--port", str(port), *IN_MEMORY, "--dbfilename", f"{port}.rdb", *follows)
+            files = ("--dbfilename", f"{port}.rdb", "--appenddirname", str(port))
+            argv = (program, "--port", str(port), *IN_MEMORY, *options, *files, *follows)
             commands.append(Command(name=f"{Path(program).name}-{port}", port=port, argv=argv))
         with running(commands) as servers:
             wait_until(lambda: all(map(_is_linked, servers[1:])), "the replicas have their copies")
@@ -155,6 +161,28 @@ def cluster(
     with nodes:
         nodes.wait_stable()
         yield nodes
+
+
+@contextlib.contextmanager
+def setup(purpose: str) -> Iterator[list[Server]]:
+    """The nodes of the file that `init --for` writes."""
+    ours = (sys.executable, "-m", "trio_dynomite")
+    with tempfile.TemporaryDirectory(prefix="benchmark-") as directory, held_ports(_PORTS_OF_SETUP) as ports:
+        init = [*ours, "init", "--for", purpose, "--port", str(ports[0])]
+        subprocess.run(init, cwd=directory, capture_output=True, check=True)
+        file = str(Path(directory, "cluster.toml"))
+        with contextlib.chdir(directory):  # it has the secrets
+            nodes = config.load(file, {}).nodes
+        commands = [
+            Command(name=node.name, port=node.client_port, argv=(*ours, file, "--node", node.name))
+            for node in nodes
+        ]
+        with _running_in(Path(directory), commands) as servers:
+            status = partial(
+                subprocess.run, [*ours, "status"], cwd=directory, capture_output=True, check=False
+            )
+            wait_until(lambda: status().returncode == 0, f"the {purpose} serves")
+            yield servers
 
 
 def processes(nodes: Iterable[LocalNode]) -> list[Server]:

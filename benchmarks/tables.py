@@ -14,9 +14,9 @@ def rounded(value: float) -> str:
     return f"{value:,.0f}" if value >= 10 else f"{value:#.2g}"
 
 
-def paragraph(text: str, indent: str = "") -> str:
-    """The text in lines as long as those of the manual. All but the first begin with `indent`."""
-    return textwrap.fill(text, 120, subsequent_indent=indent, break_on_hyphens=False)
+def paragraph(text: str) -> str:
+    """The text in lines as long as those of the manual."""
+    return textwrap.fill(text, 120, break_on_hyphens=False)
 
 
 def aligned(table: Cells) -> str:

@@ -15,16 +15,25 @@ PAGE = manual.TOP / "docs/performance.md"
 
 
 def test_benchmark_run_replaces_all_generated_sections_of_manual_and_readme() -> None:
-    names = re.findall(r"<!-- (\S+) begin", PAGE.read_text(encoding="utf-8"))
+    names = [*re.findall(r"<!-- (\S+) begin", PAGE.read_text(encoding="utf-8")), "headlines"]
     ratios = {name: [1.0, 2.0, 3.0, 44.44] for name in manual.TITLES} | {"lru-full": [5.0, 6.0]}
 
     page, readme = manual.pages({name: f"new {name}" for name in names}, ratios, "an abacus").values()
 
     assert "| Sessions in hashes | 1.0 (2.0) | 3.0 (44.4) |" in readme
-    assert "new answer\n\nMeasured on an abacus.\n<!-- workloads end -->" in readme
+    assert "new headlines\n\nMeasured on an abacus.\n<!-- headlines end -->" in readme
     assert "| Full cache: each write evicts | 5.0 (6.0) | not measured |" in page
     assert page.count("Leaderboards |") == 1
     assert "-->\nnew memory\n<!-- memory end -->" in page
+
+
+def test_partial_run_keeps_the_other_parts() -> None:
+    page, readme = manual.pages({"scaling": "new scaling"}, {}, "an abacus").values()
+
+    assert page == PAGE.read_text(encoding="utf-8").replace(
+        f"-->\n{manual.generated(PAGE)['scaling']}\n<!-- scaling", "-->\nnew scaling\n<!-- scaling"
+    )
+    assert readme == manual.README.read_text(encoding="utf-8")
 
 
 @pytest.mark.parametrize("names", [[], ["memory", "disk"]], ids=["stale", "missing"])
