@@ -30,19 +30,19 @@ def test_a_write_that_a_replica_has_gets_its_recorded_reply(has_core):
     assert sorted(replies + client.ask(f"SMEMBERS {key}")) == ["a", "b", "c", "d"]
 
 
-def test_a_reply_that_is_too_long_to_record_is_unknown_and_its_write_runs_once(monkeypatch):
-    monkeypatch.setattr("trio_dynomite.coordinator.requests.ticket.RECORDS_BYTES", 500)
+def test_a_reply_that_is_too_long_to_record_is_unknown_and_its_write_runs_once():
     cluster, key, client = six_nodes()
-    client.ask(f"RPUSH {key} {'x' * 1000} next")
+    client.ask(f"SETRANGE {key} {17 << 20} x")
+    cluster.wait(0.5)
     cluster.cut("a1", "b2 b1", is_one_way=True)
 
-    replies = client.send(f"LPOP {key}")
+    replies = client.send(f"GETSET {key} next")
     cluster.wait(0.05)
     cluster.kill("a1", power=True)
     cluster.wait_until(lambda: bool(replies))
 
     assert replies[0].startswith("UNKNOWN the request has run")
-    assert client.ask(f"LRANGE {key} 0 -1") == ["next"]
+    assert client.ask(f"GET {key}") == "next"
 
 
 def test_a_first_attempt_is_rolled_back_even_if_the_second_changes_nothing():
