@@ -16,6 +16,8 @@ from trio_dynomite.testing.local import LocalNode, wait_until
 pytestmark = pytest.mark.integration
 
 GROWTH_MAX = 200 * MB
+SMALL_INPUT = {"limits": {"client_input": "32mb"}}
+"""A node takes so many bytes from a client that does not read."""
 CONNECTIONS = 10_000
 
 
@@ -32,7 +34,7 @@ def wait_forgotten(node: LocalNode) -> None:
 def test_client_that_never_reads_uses_bounded_memory_and_slows_no_other(
     make_cluster: MakeCluster, size: int
 ) -> None:
-    node = make_cluster({"dc1": [1]})["node1"]
+    node = make_cluster({"dc1": [1]}, sections=SMALL_INPUT)["node1"]
     with client(node) as connected:
         connected.set("value", os.urandom(size))
     before = resident(node)
@@ -46,7 +48,7 @@ def test_client_that_never_reads_uses_bounded_memory_and_slows_no_other(
 
 @pytest.mark.thorough
 def test_a_client_that_never_reads_forwarded_replies_costs_little_memory(make_cluster: MakeCluster) -> None:
-    cluster = make_cluster()
+    cluster = make_cluster(sections=SMALL_INPUT)
     node = cluster["node1"]
     key = key_led_by(cluster, cluster["node2"])
     before = resident(node)
