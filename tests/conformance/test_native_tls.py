@@ -103,7 +103,7 @@ def secure(subject: NativeSubject, authority: trustme.CA, *, is_direct: bool) ->
     open_client(subject.hub, session, pipe, channel)
     native = Tls(tls, incoming, outgoing, is_direct)
     assert native.is_direct is is_direct
-    subject.hub.quick.add(channel.fd, session.client, native, channel.write)
+    subject.hub.quick.add(channel.fd, session.client, native, channel.write, channel.spool)
     return client
 
 
