@@ -17,7 +17,7 @@ spec:
       shareProcessNamespace: false
       initContainers:
         - name: proxy
-          image: registry.example.com/trio-dynomite:0.5.0
+          image: registry.example.com/trio-dynomite:0.6.0
           restartPolicy: Always # a sidecar: it is ready before the application starts, and stops after it
           args: [proxy, --seeds, "db-nodes:8101", --admin-port, "22222", --set, admin.host=0.0.0.0]
           env:

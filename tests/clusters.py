@@ -10,27 +10,43 @@ PATIENT: Sections = {
     "redis": {"silent_after": "20s"},
     "memcached": {"silent_after": "20s"},
 }
+QUICK: Sections = {
+    "cluster": {"primaries": "spread"},
+    "consistency": {"read": "DC_ONE", "write": "DC_ONE"},
+    "homes": {"default": "none"},
+    "storage": {"engine": "memory"},
+    "redis": {"append_only": "everysec"},
+    "rocksdb": {"durability": "everysec"},
+}
+"""Most tests need no disk, and wait for none. Every node is primary for some keys, so that all take part."""
 SUSPICIOUS: Sections = {"timeouts": {"down_after": "2s"}}
 """For tests that wait until a frozen node is given up. A killed node is given up without a timeout."""
 NO_TIMEOUTS: Sections = {"timeouts": {"down_after": "1h", "request": "1h"}}
 """For tests of what happens immediately: if it happens at all, no timeout has caused it."""
 
 
+def overlaid(*layers: Sections) -> dict[str, dict[str, object]]:
+    """All settings of the layers. A later one wins, and leaves a setting out with None."""
+    merged: dict[str, dict[str, object]] = {}
+    for layer in layers:
+        for name, settings in layer.items():
+            both = {**merged.get(name, {}), **settings}
+            merged[name] = {key: value for key, value in both.items() if value is not None}
+    return merged
+
+
 class PatientCluster(LocalCluster):
     """A cluster whose nodes do not take a slow peer, server or script for a failed one.
 
-    A test that is about one of these timeouts sets it in its sections."""
+    A test that is about one of these timeouts, or about a setting of `QUICK`, sets it in its sections."""
 
     def configure(self, sections: Sections) -> None:
-        """Write `cluster.toml`, with long timeouts where `sections` has none."""
-        merged = {
-            name: {**PATIENT.get(name, {}), **sections.get(name, {})} for name in {**PATIENT, **sections}
-        }
+        """Write `cluster.toml`, with `PATIENT` and `QUICK` where `sections` says nothing."""
+        merged = overlaid(PATIENT, QUICK, sections)
         if merged.get("storage", {}).get("engine") == "memcached":
             need("memcached")
-        if merged.get("storage", {}).get("engine") in ("rocksdb", "redis"):
-            # By default, backups go to the working directory, which is the checkout.
-            merged["rocksdb"] = {"backup_path": str(self.directory / "backups"), **merged.get("rocksdb", {})}
+        # By default, backups go to the working directory, which is the checkout.
+        merged["rocksdb"].setdefault("backup_path", str(self.directory / "backups"))
         super().configure(merged)
 
     def start(self, timeout_s: float = PATIENCE_S) -> None:

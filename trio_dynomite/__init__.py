@@ -4,4 +4,4 @@ Programs use the Python client, `trio_dynomite.client`. The other packages are t
 """
 
 __all__ = ["__version__"]
-__version__ = "0.5.0"
+__version__ = "0.6.0"

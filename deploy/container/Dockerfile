@@ -10,7 +10,7 @@ RUN apt-get update \
 WORKDIR /source
 COPY . .
 # Also "valkey", for nodes that start a Valkey of their own.
-ARG EXTRAS=rocksdb,s3,seeds
+ARG EXTRAS=s3,seeds
 RUN python -m venv /opt/trio-dynomite \
     && TRIO_DYNOMITE_NATIVE=1 /opt/trio-dynomite/bin/pip install --no-cache-dir ".[${EXTRAS}]"
 

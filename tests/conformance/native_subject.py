@@ -7,13 +7,14 @@ from functools import partial
 from random import Random
 from typing import Any
 
-from attrs import define, field
+from attrs import define, evolve, field
 
 from tests.engines import rocks_store
 from tests.serving import serve_at_once
 from trio_dynomite.cluster.hints.queue import HintQueue
+from trio_dynomite.config import Repair, Timeouts
 from trio_dynomite.config.nodes import NodeSettings
-from trio_dynomite.config.settings import Cluster, Limits, Settings
+from trio_dynomite.config.settings import Cluster, Limits
 from trio_dynomite.data.digests import SUM_MASK
 from trio_dynomite.data.effect import FIELDS
 from trio_dynomite.network.hub.channel import Channel
@@ -23,6 +24,7 @@ from trio_dynomite.node.sockets import make_hub, open_client
 from trio_dynomite.server.memcached.service import Memcached
 from trio_dynomite.server.server import Server
 from trio_dynomite.storage.memory import MemoryStore, NativeStore
+from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.storms.soundness import plain
 
 NOW_MS = 1_700_000_000_123
@@ -70,8 +72,9 @@ class NativeSubject:
         in_memory = NativeStore if self.is_native else MemoryStore
         make_store = partial(rocks_store, has_core=self.is_native) if self.is_queue else in_memory
         cluster = Cluster(partitioner=self.partitioner, primaries="one rack" if self.is_queue else "spread")
+        own = {"limits": self.limits, "nodes": nodes}
         raw = assemble(
-            Settings(cluster=cluster, limits=self.limits, nodes=nodes),
+            evolve(layout(), cluster=cluster, timeouts=Timeouts(), repair=Repair(), **own),
             "n1",
             self._read_clocks(),
             run_id="ab" * 20,

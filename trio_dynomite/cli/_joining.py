@@ -64,7 +64,6 @@ def run(options: Namespace, place: tuple[str, str], more: dict[str, Any]) -> int
     path = Path(options.file).with_name(f"{_checked(name)}.toml")
     may_have_left = path.exists() or name in [node.name for node in found.nodes]
     _write(path, Path(options.file), seeds, node | _ports(found, port) | more, engine)
-    _warn_without_homes(found, place[0])
     _check_certificates(options, settings(str(path)))
     again = _program.suggested(options, str(path))
     if options.no_start:
@@ -103,17 +102,6 @@ def _check_certificates(options: Namespace, new: "Settings") -> None:
                 f"Warning: the certificate of {node.name} lacks its address, so clients will refuse it. Make"
                 f" a new one {todo}:\n  {make} --renew\n"
             )
-
-
-def _warn_without_homes(found: "Settings", datacenter: str) -> None:
-    from trio_dynomite.config.checks import lacks_homes
-    from trio_dynomite.topology.homes import UNCHOSEN
-
-    if lacks_homes(found, found.homes.rules, {datacenter, *[node.datacenter for node in found.nodes]}):
-        sys.stderr.write(
-            f"Warning: {UNCHOSEN} Before clients use {datacenter}, choose one with the command `home`"
-            " (docs/datacenters.md).\n"
-        )
 
 
 def _engine(found: "Settings", place: tuple[str, str], old: str | None) -> str:

@@ -1,4 +1,4 @@
-"""What to type after `init --for`, as lines of text."""
+"""What to type after `init`, as lines of text."""
 
 import shlex
 from argparse import Namespace
@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from importlib.util import find_spec
 from pathlib import Path
 
-from trio_dynomite.cli._presets import CACHE, COPIES, Setup
+from trio_dynomite.cli._presets import COPIES, Setup
 from trio_dynomite.cli._program import suggested
 
 
@@ -14,9 +14,6 @@ def here(setup: Setup, path: Path) -> Iterator[str]:
     """Yield the steps that start all nodes on this machine."""
     from trio_dynomite.config.checks import install_command
 
-    if setup.purpose != CACHE and find_spec("rocksdict") is None:
-        yield "RocksDB is not installed. Install it first:"
-        yield f"  {install_command('rocksdict')}"
     if _has_bucket(setup) and find_spec("boto3") is None:
         yield "Backups in S3 need boto3. Install it first:"
         yield f"  {install_command('boto3')}"
@@ -36,8 +33,7 @@ def on_machines(setup: Setup, path: Path) -> Iterator[str]:
     names = shlex.join(
         [name for name in (path.name, setup.secret, setup.admin_token, setup.password) if name]
     )
-    extras = ",".join(["rocksdb"] * (setup.purpose != CACHE) + ["s3"] * _has_bucket(setup))
-    install = f'pip install ".[{extras}]"' if extras else "pip install ."
+    install = 'pip install ".[s3]"' if _has_bucket(setup) else "pip install ."
     steps = [
         ["Install a checkout on each machine, into a virtualenv of Python 3.11 to 3.14:", f"     {install}"]
     ]

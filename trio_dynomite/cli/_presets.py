@@ -1,4 +1,4 @@
-"""The setups of `init --for`: their files, and what each can lose. Pure."""
+"""The setups of `init`: their files, and what each can lose. Pure."""
 
 import json
 from collections.abc import Sequence
@@ -27,7 +27,7 @@ read = "DC_QUORUM"
 write = "DC_QUORUM"
 {closing}
 [storage]
-engine = "rocksdb" # on disk; needs the package rocksdict
+engine = "rocksdb" # on disk
 path = {path} # relative to the working directory; each node has its own directory in it
 
 [rocksdb]

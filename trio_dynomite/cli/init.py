@@ -16,11 +16,11 @@ from trio_dynomite.cli import _next_steps, _presets
 from trio_dynomite.cli._options import up_to
 from trio_dynomite.cli._ports import FIRST_PORT, free_base
 from trio_dynomite.cli._presets import COPIES, Setup
-from trio_dynomite.cli._program import suggested, typed
+from trio_dynomite.cli._program import suggested
 from trio_dynomite.cli._running import CODES, DONE, FAILED, MISUSE, WIDTH, RefusedError
 from trio_dynomite.storage.files import hand_over
 
-SUMMARY = "write a cluster.toml: a demo, or --for a cache, queue or database"
+SUMMARY = "write a cluster.toml: a database, or --for a cache or a queue"
 
 _FILE = "cluster.toml"
 _NODES_MAX = 100
@@ -36,66 +36,30 @@ _REFERENCE = (Path(__file__).parents[1] / "config" / "reference.toml", Path(__fi
 
 _HEAD = """\
 # A trio-dynomite cluster: {nodes} on this machine. To start it:  {start}
-# {more}
-"""
-_SHORT = """
-[cluster]
-name = "demo"
-# The port for clients of node1; {peer} is for the other nodes, {admin} for HTTP. node2 begins at {second}.
-base_port = {port}
-seeds = [] # nodes can join and leave (trio-dynomite join, remove); those below introduce them
-{primaries}
-[consistency] # how many replicas must have a write, or agree on a read, before the client is answered
-read = "DC_ONE"
-write = "DC_ONE" # DC_QUORUM for both: acknowledged writes survive the loss of a node
-
-[storage]
-# "memory" saves a snapshot in "path" at the interval snapshot_every (0: never), and at a clean stop.
-# "rocksdb" keeps data on disk, "redis" in a Redis or Valkey for each node.
-engine = "memory"
-snapshot_every = "1m"
-path = "data"
-
-[peers]
-secret = {secret} # nodes without this secret cannot join; never publish it
-{tls}
-# Every rack holds a full copy of the data; the nodes of one rack share it. In a cluster of several machines
-# each node has its address, host = "10.0.0.1", every machine gets this file, the secret and cluster.token,
-# and clients need a password:
-# [access]
-# requirepass = "a long one"
-"""
-_ONE_RACK = """\
-# One node is primary for all keys, so they work together at no extra cost. If that node is too busy, or racks
-# get more nodes, run:  trio-dynomite rebalance --primaries spread
-primaries = "one rack"
+# Leave out what you do not change.
 """
 _SECRET_BYTES = 32
 _SECRET_COMMENTED = '# secret = { file = "cluster.secret" }'
-_TLS = """\
-tls = "all" # between nodes
-
-[tls] # certificates are made by: trio-dynomite certs init, trio-dynomite certs node
-ports = ["client_port", "admin_port"]
-"""
 
 
 def add_arguments(parser: ArgumentParser) -> None:
     """Add the command's arguments."""
-    examples = ("--for cache", "--for database --hosts 10.0.0.1,10.0.0.2,10.0.0.3", "--port 7100 --nodes 3")
+    examples = ("--hosts 10.0.0.1,10.0.0.2,10.0.0.3", "--for cache", "--port 7100 --nodes 3")
     parser.epilog = "".join(
         ["examples:\n", *(f"  trio-dynomite init {one}\n" for one in examples), "\n", CODES]
     )
     parser.add_argument("file", metavar="FILE", nargs="?", default=_FILE, help=f"default: {_FILE}")
     kind = parser.add_mutually_exclusive_group()
     kind.add_argument(
-        "--for", dest="purpose", choices=_presets.PURPOSES, help="a setup for this use; default: a demo"
+        "--for",
+        dest="purpose",
+        choices=_presets.PURPOSES,
+        default=_presets.DATABASE,
+        help="a setup for this use; default: database",
     )
     kind.add_argument("--full", action="store_true", help="include every setting")
     where = parser.add_mutually_exclusive_group()
-    where.add_argument(
-        "--hosts", metavar="A,B,C", type=_hosts, default=(), help="with --for: one node on each machine"
-    )
+    where.add_argument("--hosts", metavar="A,B,C", type=_hosts, default=(), help="one node on each machine")
     where.add_argument(
         "--nodes", metavar="N", type=up_to(_NODES_MAX), help=f"on this machine; default: {COPIES}"
     )
@@ -109,7 +73,7 @@ def add_arguments(parser: ArgumentParser) -> None:
         "--backup-to",
         metavar="DESTINATION",
         type=_destination,
-        help="with --for: back up daily to s3://BUCKET/FOLDER, or to a directory that all nodes share",
+        help="back up daily to s3://BUCKET/FOLDER, or to a directory that all nodes share",
     )
     parser.add_argument("--tls", action="store_true", help="encrypt all connections; needs certificates")
     parser.add_argument("--json", action="store_true", help="print JSON")
@@ -154,9 +118,9 @@ def _host(text: str) -> str:
 
 def run(options: Namespace) -> int:
     """Run the command, and return the exit code."""
-    if (options.hosts or options.backup_to) and options.purpose is None:
+    if (options.hosts or options.backup_to) and options.full:
         option = "--hosts" if options.hosts else "--backup-to"
-        raise RefusedError(f"{option} needs --for cache, --for queue or --for database.", MISUSE)
+        raise RefusedError(f"{option} does not go with --full, which describes this machine.", MISUSE)
     if options.backup_to and _is_remote(options.hosts) and not options.backup_to.startswith(("/", "s3://")):
         raise RefusedError(
             "--backup-to: all machines must share the directory, so give its full path.", MISUSE
@@ -170,7 +134,7 @@ def run(options: Namespace) -> int:
             f"--port {port}: must be from 1 to {1 + 0xFFFF - last} for {many(nodes, 'node')}", MISUSE
         )
     if path.exists():
-        other = f"{options.purpose or 'other'}.toml"
+        other = f"{options.purpose}.toml"
         example = "" if Path(other).exists() else f", such as {other}"
         raise RefusedError(f"{path} exists, and stays as it is. Give another name{example}.", FAILED)
     result = {
@@ -180,7 +144,7 @@ def run(options: Namespace) -> int:
         "start": suggested(Namespace(file=options.file)),
     }
     try:
-        more, said = (_write_preset if options.purpose else _write_demo)(options, nodes, port)
+        more, said = (_write_full if options.full else _write_preset)(options, nodes, port)
         hand_over([path], path.parent)
     except OSError as error:
         raise RefusedError(f"{error.filename or path} cannot be written: {error.strerror}", FAILED) from None
@@ -194,8 +158,8 @@ def _is_remote(hosts: Sequence[str]) -> bool:
     return not all(map(is_loopback, hosts))
 
 
-def _write_demo(options: Namespace, nodes: int, port: int) -> tuple[dict[str, object], str]:
-    """Write the files of plain `init`. Return further fields for programs, and the text for people."""
+def _write_full(options: Namespace, nodes: int, port: int) -> tuple[dict[str, object], str]:
+    """Write the files of `init --full`. Return further fields for programs, and the text for people."""
     from trio_dynomite.config.secrets import ADMIN_TOKEN_FILE
 
     path, written = Path(options.file), Namespace(file=options.file)  # it has the ports
@@ -204,9 +168,7 @@ def _write_demo(options: Namespace, nodes: int, port: int) -> tuple[dict[str, ob
     is_new = _keep_or_make(secret)
     _keep_or_make(admin_token)
     with path.open("x", encoding="utf-8") as file:
-        file.write(text(port, nodes, start, secret.name, is_full=options.full, has_tls=options.tls))
-    if nodes == 1:
-        _note_alone(path.parent / "data" / "node1")
+        file.write(_full_text(port, nodes, start, secret.name, has_tls=options.tls))
     first = [f"  {suggested(written, 'certs', what)}\n" for what in ("init", "node")]
     kept = "" if is_new else "was there before, and stays. It "
     return {"secret": str(secret), "is_new_secret": is_new}, (
@@ -216,13 +178,11 @@ def _write_demo(options: Namespace, nodes: int, port: int) -> tuple[dict[str, ob
         " Copy it to all machines, and keep it secret.\n"
         f"{admin_token} has the operator's token, which `drain` and `repair now` need."
         " Treat it the same way.\n"
-        "This is a demo, which can lose writes. For real use, choose a setup:\n"
-        f"  {typed()} init --for {'|'.join(_presets.PURPOSES)} [--hosts A,B,C] FILE\n"
     )
 
 
 def _write_preset(options: Namespace, nodes: int, port: int) -> tuple[dict[str, object], str]:
-    """Write the files of `init --for`. Return further fields for programs, and the text for people."""
+    """Write the files of a setup. Return further fields for programs, and the text for people."""
     from trio_dynomite.config.secrets import ADMIN_TOKEN_FILE
 
     path = Path(options.file)
@@ -281,16 +241,6 @@ def _found_before(setup: Setup, kept: Sequence[Path]) -> Iterator[str]:
         yield f"The directory {setup.data} was there before. For an empty cluster, move it away first."
 
 
-def _note_alone(folder: Path) -> None:
-    """Store that a new node has no other members, or it would wait for them as after a loss of its data."""
-    from trio_dynomite.membership.stored import encode_members
-    from trio_dynomite.storage.members_file import MEMBERS, write_members
-
-    if not folder.exists():
-        write_members(folder / MEMBERS, encode_members("demo", folder.name, []))
-        hand_over([folder.parent, folder, folder / MEMBERS], folder.parent, folder.parent.parent)
-
-
 def _keep_or_make(path: Path) -> bool:
     """Write a new secret, which only its owner can read, unless there is one; whether it was written."""
     try:
@@ -303,25 +253,13 @@ def _keep_or_make(path: Path) -> bool:
     return True
 
 
-def text(
-    port: int, nodes: int, start: str, secret: str, *, is_full: bool = False, has_tls: bool = False
-) -> str:
-    """The file; `secret` is the name of the one beside it."""
-    more = "Leave out what you do not change." if is_full else "Every setting: trio-dynomite init --full FILE"
-    head = _HEAD.format(nodes=many(nodes, "node"), start=start, more=more)
-    given = f"{{ file = {json.dumps(secret)} }}"
-    is_small = nodes <= COPIES
-    if is_full:
-        sections = _all_settings(port).replace(_SECRET_COMMENTED, f"secret = {given}")
-        if not is_small:
-            sections = sections.replace('\nprimaries = "one rack"', '\nprimaries = "spread"')
-        if has_tls:
-            sections = sections.replace('\ntls = "none"', '\ntls = "all"')
-            sections = sections.replace("\nports = []", '\nports = ["client_port", "admin_port"]')
-    else:
-        ports = {"port": port, "peer": port + 1, "admin": port + 2, "second": port + 10}
-        primaries = _ONE_RACK if is_small else ""
-        sections = _SHORT.format(secret=given, tls=_TLS if has_tls else "", primaries=primaries, **ports)
+def _full_text(port: int, nodes: int, start: str, secret: str, *, has_tls: bool) -> str:
+    """The file with every setting; `secret` is the name of the one beside it."""
+    head = _HEAD.format(nodes=many(nodes, "node"), start=start)
+    sections = _all_settings(port).replace(_SECRET_COMMENTED, f"secret = {{ file = {json.dumps(secret)} }}")
+    if has_tls:
+        sections = sections.replace('\ntls = "none"', '\ntls = "all"')
+        sections = sections.replace("\nports = []", '\nports = ["client_port", "admin_port"]')
     return head + sections + _presets.node_tables(nodes)
 
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 from functools import partial
 from math import inf
 
+from trio_dynomite.cluster.bootstrap.choices import Choices
 from trio_dynomite.cluster.bootstrap.founders import ClusterId
 from trio_dynomite.cluster.bootstrap.histories import Histories
 from trio_dynomite.cluster.bootstrap.initial_sync import InitialSync
@@ -104,7 +105,8 @@ class Cluster:
         self.syncs = Syncs(
             roster, sources, self.horizons, losses, lambda: members.epochs.knows_previous_owners
         )
-        self.stored = StoredState(*who, *data, runs, self.horizons, losses, self.partitions)
+        self.choices = Choices(roster, members.table, keep)
+        self.stored = StoredState(*who, *data, runs, self.horizons, losses, self.partitions, self.choices)
         self.cluster_id, self.recognition = ClusterId(*who, sources, keep), Recognition(*who, sources, keep)
         self.quorum_check = QuorumCheck(roster, members, self.detector, *data, runs, self.unsaved, keep)
         self.initial_sync = InitialSync(
@@ -122,7 +124,9 @@ class Cluster:
             keep,
         )
         histories = Histories(*who, sources, runs, losses, self.conflicts, self.initial_sync, keep)
-        self.handshake = self._handshake(*who, self.recognition, self.cluster_id, histories, losses)
+        self.handshake = self._handshake(
+            *who, self.recognition, self.cluster_id, histories, losses, self.choices
+        )
 
     def _make_connections(self) -> None:
         roster, detector, timekeeper = self.roster, self.detector, self.timekeeper
@@ -167,6 +171,8 @@ class Cluster:
             self.detector.begin()
             self.initial_sync.begin()
         if roster.own.state is NodeState.NORMAL:
+            if not roster.has_served:
+                self.choices.choose()
             roster.has_served = True
             roster.store.keep_partitioner()
             self.timekeeper.advance_clock()

@@ -89,7 +89,7 @@ class ProxyHandshake(Handshake):
         peer.identity.meet(claim.run, claim.data)
         self.identity.founders = self.identity.founders or claim.founders
 
-    def refused(self, peer: Peer, refusal: Refuse) -> None:
+    def refused(self, peer: Peer | None, refusal: Refuse) -> None:
         """As in `Handshake`."""
         is_old = refusal.reason.startswith(unknown_peer(self.roster.node.name))
         super().refused(peer, Refuse(f"it {TOO_OLD}") if is_old else refusal)

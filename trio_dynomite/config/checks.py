@@ -19,7 +19,8 @@ from trio_dynomite.config.rocksdb import RocksDB
 from trio_dynomite.config.servers import Memcached, Redis, check_memcached, check_redis
 from trio_dynomite.config.settings import Cluster, Consistency, Limits, Repair, Settings, Storage, Timeouts
 from trio_dynomite.config.sources import Problem
-from trio_dynomite.membership.seeds import DnsSeeds, HttpSeeds, ListedSeeds
+from trio_dynomite.errors import ConfigError, ConfigProblem
+from trio_dynomite.membership.seeds import DnsSeeds, HttpSeeds
 from trio_dynomite.model import ENGINES, Level, node_id
 from trio_dynomite.topology import homes
 from trio_dynomite.topology.cluster_map import WEIGHT_MAX
@@ -55,13 +56,9 @@ def check_gossip(gossip: Gossip) -> Iterator[Problem]:
 
 
 def check_storage(storage: Storage, nodes: Numbered = ()) -> Iterator[Problem]:
-    """Check that the storage engines are installed and fit together."""
+    """Check that the storage engines fit together."""
     engines = _engines(storage, nodes)
     in_memory = any(ENGINES[engine].is_in_memory for engine in engines)
-    uses_rocksdb = storage.engine == kinds.ROCKSDB and kinds.ROCKSDB in engines
-    if uses_rocksdb and find_spec("rocksdict") is None:
-        how = install_command("rocksdict")
-        yield ("storage", "engine"), f'"rocksdb" needs the package rocksdict, which is not installed: {how}'
     if kinds.MEMCACHED in engines and len(engines) > 1:
         why = "memcached keeps strings only, and others could not rely on it: all nodes use it, or none"
         yield ("storage", "engine"), why
@@ -72,12 +69,10 @@ def check_storage(storage: Storage, nodes: Numbered = ()) -> Iterator[Problem]:
 def check_backups(
     rocksdb: RocksDB, storage: Storage, redis: Redis, nodes: Numbered = ()
 ) -> Iterator[Problem]:
-    """Check that some node makes the backups that are scheduled, and can."""
+    """Check that some node makes the backups that are scheduled."""
     engines, where = _engines(storage, nodes), ("rocksdb", "backup_every")
     copies = kinds.REDIS in engines and redis.stamps
-    if rocksdb.backup_every and copies and find_spec("rocksdict") is None:
-        yield where, f"backups of a Redis need the package rocksdict: {install_command('rocksdict')}"
-    elif rocksdb.backup_every and not copies and kinds.ROCKSDB not in engines:
+    if rocksdb.backup_every and not copies and kinds.ROCKSDB not in engines:
         how = (
             "set storage.snapshot_every" if kinds.MEMORY in engines else "use the storage server's own tools"
         )
@@ -174,19 +169,13 @@ def lacks_homes(settings: Settings, rules: homes.Homes, datacenters: Collection[
 
 
 def homes_warning(settings: Settings) -> str | None:
-    """Warn if the file lists several datacenters and no default home, or a home in which it lists no node."""
-    datacenters = [*dict.fromkeys([node.datacenter for node in settings.nodes])]
-    is_joined = any([node.joins for node in settings.nodes])  # such a file lists only its own node
-    if not is_joined and (unknown := settings.homes.rules.datacenters.difference(datacenters)):
-        return (
-            f"[homes] names {min(unknown)!r}, but no node of this file is in that datacenter. Its keys cannot"
-            " be written unless other nodes are."
-        )
-    if not lacks_homes(settings, settings.homes.rules, datacenters):
+    """Warn if the file names a home in which it lists no node."""
+    unknown = settings.homes.rules.datacenters - {node.datacenter for node in settings.nodes}
+    if not unknown or any([node.joins for node in settings.nodes]):  # such a file lists only its own node
         return None
     return (
-        f'{homes.UNCHOSEN} To prevent that, set homes.default = "{datacenters[0]}". If all your data merges,'
-        f' set it to "{homes.NO_HOME}". See docs/datacenters.md.'
+        f"[homes] names {min(unknown)!r}, but no node of this file is in that datacenter. Its keys cannot"
+        " be written unless other nodes are."
     )
 
 
@@ -209,6 +198,14 @@ def check_seeds(cluster: Cluster) -> Iterator[Problem]:
         yield ("cluster", "seeds"), f"needs a package that is not installed: {how}"
 
 
+def check_rocksdict(settings: Settings, file: str) -> None:
+    """Raise ConfigError if the nodes need RocksDB, and lack it. A client that reads the file does not."""
+    uses_rocksdb = kinds.ROCKSDB in map(settings.engine_of, settings.nodes) or settings.rocksdb.backup_every
+    if uses_rocksdb and find_spec("rocksdict") is None:
+        why = f"RocksDB needs the package rocksdict, which is not installed: {install_command('rocksdict')}"
+        raise ConfigError(file, (ConfigProblem("storage.engine", why),))
+
+
 def install_command(package: str) -> str:
     """Return the command that installs a package for this Python."""
     command = f"{quote(sys.executable)} -m pip install {package}"
@@ -222,29 +219,6 @@ def check_memory(storage: Storage, limits: Limits, nodes: Numbered = ()) -> Iter
     engines = _engines(storage, nodes)
     if limits.max_memory and all(ENGINES[engine].is_remote for engine in engines):
         yield ("limits", "max_memory"), f"{_must_be_zero(engines)}: it is about data in a node's own memory"
-
-
-def durability_warning(settings: Settings) -> str | None:
-    """Warn if a cluster of several machines keeps no data, although it is not a cache."""
-    hosts = {node.announced for node in settings.nodes}
-    has_others = len(hosts) > 1 or settings.cluster.seeds not in (None, ListedSeeds(()))
-    if all(map(is_loopback, hosts)) or not has_others or settings.durable_nodes:
-        return None
-    if any(_is_cache(settings.of_node(node.name)) for node in settings.nodes):
-        return None
-    return (
-        "no node keeps its data on disk, so everything is lost when all nodes stop, also gracefully. To keep"
-        ' it, set storage.engine = "rocksdb". For a cache, set a memory limit and an eviction policy.'
-        " See docs/setup.md."
-    )
-
-
-def _is_cache(own: Settings) -> bool:
-    """Whether a node with these settings may drop keys by design."""
-    if own.storage.engine == kinds.REDIS:
-        return own.is_passthrough or (bool(own.redis.memory) and own.redis.memory_policy != "noeviction")
-    evicts = bool(own.limits.max_memory) and own.limits.max_memory_policy != "noeviction"
-    return evicts or own.storage.engine == kinds.MEMCACHED
 
 
 def check_repair(repair: Repair, storage: Storage, nodes: Numbered = ()) -> Iterator[Problem]:

@@ -44,7 +44,7 @@ class Homes:
     """Each value is a datacenter, or "none" for keys that are written anywhere and merged."""
 
     default: kinds.Name | None = None
-    """Of all other keys. None is like "none", but operators get a warning."""
+    """Of all other keys. None: the one that the cluster has chosen (`cluster/bootstrap/choices.py`)."""
     databases: ByDatabase = ()
     prefixes: ByPrefix = ()
 

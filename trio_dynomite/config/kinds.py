@@ -48,7 +48,8 @@ HASHES = (
 )
 """Dynomite's hashes, by its names (reference: `hashkit/dyn_hashkit.h`); since 0.6.1 `hsieh` is the unsigned
 one."""
-PRIMARIES = {"spread": True, "one rack": False, "auto": None}
+AUTO = "auto"
+PRIMARIES = {"spread": True, "one rack": False, AUTO: None}
 """The values of `cluster.primaries`, with their `spread` for `Ring.of`."""
 MEMORY, ROCKSDB, REDIS, MEMCACHED = "memory", "rocksdb", "redis", "memcached"
 SERVED = tuple([name for name, able in ENGINES.items() if able.is_remote])

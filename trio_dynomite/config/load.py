@@ -7,7 +7,7 @@ from typing import Any, cast
 
 import attrs
 
-from trio_dynomite.config import checks, ports, processes, secrets, sources
+from trio_dynomite.config import checks, implied, ports, processes, secrets, sources
 from trio_dynomite.config.addresses import is_loopback
 from trio_dynomite.config.admin import check_admin
 from trio_dynomite.config.kinds import MEMORY, Text
@@ -61,6 +61,15 @@ def load(
     return load_tree(
         tree, str(path), env, overrides, remark, base_port, folder=folder, needs_secrets=needs_secrets
     )
+
+
+def stated_in(path: str | Path, env: Mapping[str, str], overrides: Iterable[str]) -> set[str]:
+    """The names of the settings that a valid file, `env` and `overrides` give, such as `storage.engine`."""
+    tree = sources.read_file(Path(path))
+    sources.apply(tree, env, overrides, KEYS)
+    return {
+        f"{section}.{key}" for section, table in tree.items() if section != sources.NODES for key in table
+    }
 
 
 def load_tree(
@@ -184,6 +193,7 @@ _CHECKS: tuple[tuple[Callable[..., Iterable[Problem]], tuple[str, ...]], ...] = 
 def settings_of(tree: dict[str, Any], problems: list[Problem]) -> Settings | None:
     """The settings in `tree`; None when `problems` has any, after all that are in the tree were added."""
     problems += [((key,), unknown(key, [*KEYS])) for key in tree if key not in KEYS]
+    implied.fill(tree)
     found: dict[str, Any] = {"nodes": _nodes(tree.get("nodes", []), problems)}
     for section in attrs.fields(Settings):
         name, kind = section.name, cast("type[Any]", section.type)

@@ -27,12 +27,14 @@ _IN_PART = {
 """Clients ask what is synced and evicted. The rest has paths and secrets."""
 
 
-def for_proxies(settings: Settings) -> dict[str, Any]:
-    """Return what a node with these settings tells a proxy."""
+def for_proxies(settings: Settings, primaries: str, default_home: str) -> dict[str, Any]:
+    """Return what a node with these settings tells a proxy. The others are the choices of its cluster."""
     told = {name: asdict(getattr(settings, name)) for name in _WHOLE}
     for name, keys in _IN_PART.items():
         told[name] = {key: getattr(getattr(settings, name), key) for key in keys}
     told["limits"] |= {"bulk": settings.string_max, "max_memory": 0}
+    told["cluster"]["primaries"] = primaries
+    told["homes"]["default"] = settings.homes.default or default_home or None
     return told
 
 

@@ -9,7 +9,7 @@ from trio_dynomite.config import kinds
 class RocksDB:
     """The settings of one node's RocksDB."""
 
-    durability: kinds.Durability = "everysec"
+    durability: kinds.Durability = "always"
     """When writes are synced to disk (Redis: appendfsync)."""
     cache: kinds.Bytes = 256 * 2**20
     """Memory for data blocks, indexes, filters and write buffers together."""

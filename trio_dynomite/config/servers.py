@@ -80,7 +80,7 @@ class Redis:
     memory_policy: kinds.Policy = "noeviction"
     modules: Modules = ()
     """The modules that a managed server loads: paths, each with its arguments."""
-    append_only: AppendOnly = "everysec"
+    append_only: AppendOnly = "always"
     """When a managed server's append-only file is synced; "no": there is none."""
     silent_after: kinds.Seconds = 2.0
     """The connection is closed if a reply is due and the server is silent for this time."""

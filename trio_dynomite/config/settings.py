@@ -41,8 +41,9 @@ class Cluster:
     """How a key finds its place on the ring: Redis Cluster's slots, or one of Dynomite's hashes."""
     hash_tag: kinds.HashTag = "{}"
     """The two characters around the part of a key that is hashed; "" hashes whole keys."""
-    primaries: kinds.Primaries = "spread"
-    """Where the primaries are: spread over all racks, in one, or in one while no rack has several nodes."""
+    primaries: kinds.Primaries | None = None
+    """Where the primaries are: spread over all racks, in one, or in one while no rack has several nodes.
+    None: where the running cluster has them, and otherwise the last of these."""
     databases: kinds.Count = 16
     """How many numbered databases clients may SELECT; 1: only database 0."""
     seeds: kinds.Seeds | None = None
@@ -55,7 +56,7 @@ class Cluster:
     @property
     def spreads(self) -> bool | None:
         """Whether primaries are spread over all racks; None: the ring decides."""
-        return kinds.PRIMARIES[self.primaries]
+        return kinds.PRIMARIES[self.primaries or kinds.AUTO]
 
     @property
     def may_be_planned(self) -> bool:
@@ -72,8 +73,8 @@ class Cluster:
 class Consistency:
     """`[consistency]`: the levels of connections that ask for none (Dynomite rows K1 to K4)."""
 
-    read: Level = Level.DC_ONE
-    write: Level = Level.DC_ONE
+    read: Level = Level.DC_QUORUM
+    write: Level = Level.DC_QUORUM
     close_on_unknown: bool = False
     """Whether a connection is closed in place of the error UNKNOWN, as at a failover of Redis."""
 
@@ -82,7 +83,7 @@ class Consistency:
 class Storage:
     """`[storage]`: where a node keeps its records."""
 
-    engine: kinds.Engine = kinds.MEMORY
+    engine: kinds.Engine = kinds.ROCKSDB
     path: kinds.Folder = "data"
     """The directory of engines on disk, in which each node has one of its own name."""
     reserve: kinds.BytesOrZero = 128 * 2**20

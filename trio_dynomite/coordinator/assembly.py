@@ -322,7 +322,7 @@ def _add_homes(coordinator: Coordinator) -> None:
     demotion, locks = Demotion(roster, cluster, routing, gate), coordinator.router.locks
     steps = HomeSteps(roster, cluster, routing, demotion, gate)
     coordinator.homes = HomeMoves(
-        roster, cluster.members, coordinator.moves.proposals, routing, steps, demotion
+        roster, cluster.members, coordinator.moves.proposals, routing, steps, demotion, cluster.choices
     )
 
     def on_map() -> None:

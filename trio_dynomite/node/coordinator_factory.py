@@ -20,7 +20,8 @@ from trio_dynomite.cluster.replication.replica import Replica
 from trio_dynomite.cluster.roster import Roster
 from trio_dynomite.commands.keyspace import Chance
 from trio_dynomite.config import Gossip, Settings
-from trio_dynomite.config.kinds import PRIMARIES
+from trio_dynomite.config.checks import why_no_homes
+from trio_dynomite.config.kinds import AUTO, PRIMARIES
 from trio_dynomite.coordinator.assembly import assemble_coordinator
 from trio_dynomite.coordinator.coordinator import Coordinator
 from trio_dynomite.coordinator.limits.deadlines import Deadlines
@@ -54,9 +55,9 @@ def in_memory(partitioner: Partitioner) -> Store:
     return memory_store(slot_function(partitioner))
 
 
-def fingerprint_of(settings: Settings, partitioner: Partitioner, able: Capabilities) -> str:
+def fingerprint_of(primaries: str, partitioner: Partitioner, able: Capabilities) -> str:
     """Return what all nodes of a cluster must have in common, as a readable text."""
-    fingerprint = f"{partitioner.fingerprint}, primaries: {settings.cluster.primaries}"
+    fingerprint = f"{partitioner.fingerprint}, primaries: {primaries}"
     if not able.has_types:
         return fingerprint + ", memcached storage"  # nodes that store more types could not rely on it
     if not able.has_stamps:
@@ -117,7 +118,7 @@ def build_coordinator(
     coordinator.common.topics[LATECOMERS] = Topic(
         coordinator.cluster.horizons.latecomers, coordinator.cluster.horizons.hear
     )
-    coordinator.homes.of_file = settings.homes.rules
+    coordinator.homes.stated = settings.homes.rules
     coordinator.moves.learning.rate = settings.repair.move_rate
     coordinator.cluster.members.table.known_map.note_weights({one.name: one.weight for one in settings.nodes})
     if settings.cluster.seeds is not None:
@@ -188,17 +189,17 @@ def _roster_settings(
     settings: Settings, name: str, partitioner: Partitioner, able: Capabilities
 ) -> RosterSettings:
     node, cluster = settings.node(name), settings.cluster
-    others = [evolve(cluster, primaries=one) for one in PRIMARIES if one != cluster.primaries]
+    may_have_homes = not why_no_homes({settings.engine_of(node)}, has_stamps=settings.redis.stamps)
     rack_size = sum([one.place == node.place for one in settings.nodes]) if node.may_be_first else None
     has_tokens = node.tokens is not None or not cluster.may_be_planned
     is_divided = not has_tokens and (rack_size or 0) > 1
     here = {one.name for one in settings.nodes if (one.host, one.place) == (node.host, node.place)}
     return RosterSettings(
         cluster=settings.cluster.name,
-        fingerprint=fingerprint_of(settings, partitioner, able),
-        other_fingerprints=tuple(
-            [fingerprint_of(evolve(settings, cluster=other), partitioner, able) for other in others]
-        ),
+        fingerprints={primaries: fingerprint_of(primaries, partitioner, able) for primaries in PRIMARIES},
+        primaries=cluster.primaries or AUTO,
+        states_primaries=cluster.primaries is not None,
+        may_choose_home=may_have_homes and settings.homes.default is None,
         has_tokens=has_tokens,
         weight=node.weight,
         rack_size=rack_size,
@@ -206,7 +207,6 @@ def _roster_settings(
         siblings=frozenset(here - {name} if cluster.processes != 1 else ()),
         replaces=node.replaces or "",
         spreads=settings.cluster.spreads,
-        spreads_in_file=settings.cluster.spreads,
         request_s=settings.timeouts.request,
         heartbeat_s=settings.timeouts.heartbeat,
         down_after_s=settings.timeouts.down_after,

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Container
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from trio_dynomite.cluster.proxy import ProxyCluster
 from trio_dynomite.cluster.recovery.horizon import LATECOMERS
@@ -42,8 +42,11 @@ def lead(server: Server) -> None:
     def count(acceptor: Acceptor, call: CountDatabases, answer: Reply) -> None:
         server.census.ask(lambda: answer(dict(key_counts(server))))
 
+    def settings() -> dict[str, Any]:
+        return for_proxies(server.settings, roster.settings.primaries, cluster.choices.default_home)
+
     roster.broadcasts.listen_late(CountDatabases, count)
-    cluster.proxies.view, cluster.proxies.settings = view, lambda: for_proxies(server.settings)
+    cluster.proxies.view, cluster.proxies.settings = view, settings
 
 
 def follow(server: Server, keeps: Container[str]) -> None:

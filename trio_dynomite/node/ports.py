@@ -122,7 +122,7 @@ def _question(settings: Settings, name: str) -> bytes:
     """A question for the members that adds none, so it changes nothing on the other node."""
     able = PASSTHROUGH if settings.is_passthrough else ENGINES[settings.of_node(name).storage.engine]
     partitioner = make(settings.cluster.partitioner, settings.cluster.hash_tag)
-    fingerprint = fingerprint_of(settings, partitioner, able)
+    fingerprint = fingerprint_of(settings.cluster.primaries or kinds.AUTO, partitioner, able)
     return encode(Kind.MEMBERS, PROTOCOL, settings.cluster.name, fingerprint, [])
 
 

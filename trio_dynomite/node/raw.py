@@ -254,7 +254,7 @@ def assemble(
         Random(rng.random()),  # when gossip draws must not change what commands draw
         mono_s,
     )
-    others = roster.settings.other_fingerprints
+    others = roster.settings.fingerprints.values()
     gossip.other_heads = tuple([cluster_head(roster.settings.cluster, other) for other in others])
     rumours = GossipView(
         roster, coordinator.cluster.identity, coordinator.cluster.members.table.known, gossip

@@ -114,6 +114,11 @@ class Expectation(Fields):
     """Hashes of the name and the address of each peer, and whether that is up."""
 
 
+ChosenHome = tuple[int, str]
+"""When a cluster has chosen its default home, and the datacenter (`cluster/bootstrap/choices.py`)."""
+NO_CHOICE: ChosenHome = (0, "")
+
+
 @frozen
 class Claim:
     """The identity that a node sends (`cluster/identity.py`); the defaults mean that it has sent none."""
@@ -124,6 +129,8 @@ class Claim:
     history: History | None = None
     expects: Expectation | None = None
     """In a HELLO or a question for the members, except after CLUSTER MEET."""
+    home: ChosenHome | None = NO_CHOICE
+    """None: the node has yet to choose, or to hear of a choice."""
 
     @classmethod
     def read(cls, identity: Any) -> Claim:
@@ -135,12 +142,13 @@ class Claim:
             *checked(identity[:3], tuple[int, int, frozenset[int]]),
             None if history is None else checked(history, History),
             None if expects is None else checked(expects, Expectation),
+            *checked(identity[5:6], list[ChosenHome | None]),
         )
 
     def packed(self) -> list[Any]:
         """Return the field `identity` of a message."""
         parts = [None if part is None else part.sent_fields() for part in (self.history, self.expects)]
-        return [self.run, self.data, sorted(self.founders), *parts]
+        return [self.run, self.data, sorted(self.founders), *parts, self.home]
 
 
 class Report(Message):

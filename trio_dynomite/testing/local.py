@@ -278,7 +278,8 @@ class LocalCluster:
         """Write `cluster.toml`, which each node reads when it starts."""
         if self._is_temporary:
             storage = {"path": str(self.directory / "data"), **sections.get("storage", {})}
-            sections = {**sections, "storage": storage}
+            rocksdb = {"backup_path": str(self.directory / "backups"), **sections.get("rocksdb", {})}
+            sections = {**sections, "storage": storage, "rocksdb": rocksdb}
         text = _toml(self.nodes.values(), sections)
         (self.directory / "cluster.toml").write_text(text, encoding="utf-8")
 
@@ -432,7 +433,10 @@ def _rotation(ports: range) -> Iterator[int]:
 
 def _toml(nodes: Iterable[LocalNode], sections: Sections) -> str:
     lines = []
-    for section, settings in {"cluster": {"name": "local"}, **sections}.items():
+    for section, settings in {
+        **sections,
+        "cluster": {"name": "local", **sections.get("cluster", {})},
+    }.items():
         lines += [f"[{section}]", *(f"{key} = {_value(value)}" for key, value in settings.items()), ""]
     for node in nodes:
         names = ("name", "datacenter", "rack", "peer_port", "admin_port", "memcached_port")

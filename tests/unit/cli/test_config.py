@@ -65,7 +65,7 @@ def test_config_shows_values_as_they_are_written_in_the_file(file: str) -> None:
     }
     assert shown == {"limits.max_memory": "1536mb", "timeouts.request": "1500ms", "hints.max_window": "3h"}
     assert [found[name].shown for name in ("repair.read_chance", "consistency.read", "access.users")] == [
-        *("0", "DC_ONE", "shop")
+        *("0", "DC_QUORUM", "shop")
     ]
     assert found["limits.max_memory"].is_changed
     assert not found["limits.hints"].is_changed

@@ -13,10 +13,6 @@ from tests.unit.cli.running import Typed
 from trio_dynomite import cli
 from trio_dynomite.cli import _parsers, _ports
 from trio_dynomite.config import load
-from trio_dynomite.membership.stored import decode_members
-from trio_dynomite.node.store_factory import folder_of
-from trio_dynomite.storage.memory import memory_store
-from trio_dynomite.storage.snapshotter import restored
 
 
 @pytest.fixture(autouse=True)
@@ -40,7 +36,6 @@ def test_init_writes_a_secret_and_enables_tls_on_request(
     assert settings.admin.token is not None
     assert (tmp_path / "etc/cluster.token").stat().st_mode & 0o777 == 0o600
     assert "certs init --file etc/shop.toml" in told
-    assert "all machines" in told
     assert secret.read_text().strip() not in told
 
 
@@ -58,10 +53,12 @@ def test_init_writes_a_valid_configuration(typed: Typed, full: list[str], count:
 
     settings = load("cluster.toml", {})
     assert code == 0
-    assert told.startswith(f"cluster.toml has {count} node")
+    assert f" {count} node" in told.splitlines()[0]
     assert [node.client_port for node in settings.nodes] == [7300 + 10 * at for at in range(count)]
     assert len({node.rack for node in settings.nodes}) == racks
-    assert settings.cluster.primaries == ("one rack" if count == racks else "spread")
+    assert settings.cluster.spreads is (False if count == 3 and not full else None)
+    assert (settings.storage.engine, settings.rocksdb.durability) == ("rocksdb", "always")
+    assert settings.consistency.read.name == settings.consistency.write.name == "DC_QUORUM"
     assert all(node.admin_port for node in settings.nodes)
 
 
@@ -146,13 +143,12 @@ def test_mistyped_command_gets_a_did_you_mean_suggestion(typed: Typed) -> None:
     assert "no command 'statsu', and no such file; did you mean 'status'?" in typed("statsu")[2]
 
 
-def test_init_of_a_single_node_stores_a_member_list_without_peers(typed: Typed) -> None:
-    assert typed("init", "--nodes", "1", "--port", "7100")[0] == 0
-    settings = load("cluster.toml", {})
+def test_plain_init_writes_the_database_setup(typed: Typed, tmp_path: Path) -> None:
+    typed("init", "--port", "7300")
+    plain = (tmp_path / "cluster.toml").rename(tmp_path / "plain")
+    typed("init", "--port", "7300", "--for", "database")
 
-    store = restored(folder_of(settings, "node1"), lambda: memory_store(len), "", print)
-
-    assert decode_members(store.metadata.members, settings.cluster.name) == ("node1", [], b"")
+    assert plain.read_text() == (tmp_path / "cluster.toml").read_text()
 
 
 @pytest.mark.parametrize("command", _parsers.summaries())

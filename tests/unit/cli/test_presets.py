@@ -2,16 +2,13 @@
 
 import json
 import os
-import sys
 from pathlib import Path
 
 import pytest
 
 from tests.unit.cli.running import Typed
-from trio_dynomite.cli import _next_steps
 from trio_dynomite.config import load
 from trio_dynomite.config.backup import destination_warning
-from trio_dynomite.config.checks import durability_warning
 from trio_dynomite.model import Level
 
 THREE = "10.0.0.1,10.0.0.2,10.0.0.3"
@@ -60,7 +57,6 @@ def test_init_for_cache_configures_eviction_and_warns_of_data_loss(typed: Typed)
 
     settings = load("cluster.toml", {})
     assert (settings.limits.max_memory, settings.limits.max_memory_policy) == (1 << 30, "allkeys-lru")
-    assert durability_warning(settings) is None
     assert "Everything, when all nodes stop" in said
     assert "rocksdb" not in said
 
@@ -99,7 +95,7 @@ def test_init_with_hosts_writes_secrets_and_prints_the_next_steps(typed: Typed) 
     for part in ("cluster.toml cluster.secret cluster.token cluster.password", "7100 and 17100 (TCP)"):
         assert part in said
     assert "7101 (TCP and UDP)" in said
-    assert '".[rocksdb]"' in said
+    assert "pip install . " in said
     assert "Warning: backups have no destination" in said
     assert destination_warning(settings.backup)
 
@@ -109,7 +105,7 @@ def test_init_with_a_destination_makes_daily_backups_of_the_cluster(typed: Typed
 
     settings = load("cluster.toml", {})
     assert (settings.backup.destination, settings.backup.every) == ("s3://bucket/folder", 86400)
-    assert ("Warning" in said, '".[rocksdb,s3]"' in said) == (False, True)
+    assert ("Warning" in said, '".[s3]"' in said) == (False, True)
 
 
 @pytest.mark.parametrize(
@@ -126,7 +122,7 @@ def test_init_spreads_any_number_of_hosts_over_up_to_three_racks(
     settings = load("cluster.toml", {})
     assert "".join([node.rack[-1] for node in settings.nodes]) == racks
     assert [caution in one for one in cautions] == [True] * bool(caution)
-    assert settings.cluster.primaries == {1: "spread", 2: "one rack", 3: "one rack"}.get(len(racks), "auto")
+    assert settings.cluster.primaries == {1: None, 2: "one rack", 3: "one rack"}.get(len(racks), "auto")
     assert (settings.cluster.seeds is None) == (len(racks) == 1)
 
 
@@ -143,8 +139,8 @@ def test_init_hosts_accepts_names_and_ipv6_addresses(typed: Typed) -> None:
 @pytest.mark.parametrize(
     ("words", "why"),
     [
-        ("--hosts a,b,c", "needs --for"),
-        ("--backup-to /mnt", "needs --for"),
+        ("--full --hosts a,b,c", "does not go with --full"),
+        ("--full --backup-to /mnt", "does not go with --full"),
         ("--for database --backup-to s3:/bucket", "must be a directory, or a URL"),
         ("--for database --hosts a,b,c --backup-to here", "give its full path"),
         ("--for cache --full", "not allowed with"),
@@ -167,7 +163,7 @@ def test_init_with_invalid_options_writes_no_file(typed: Typed, tmp_path: Path, 
 
 
 def test_second_init_keeps_the_files_and_data_of_the_first(typed: Typed) -> None:
-    assert "--for cache|queue|database" in init(typed)
+    init(typed)
     Path("data").mkdir()
     Path("cluster.token").chmod(0o644)
     before = {file: file.read_text() for file in Path().glob("cluster.*")}
@@ -189,14 +185,6 @@ def test_setups_in_one_directory_have_their_own_data_directories(typed: Typed) -
         init(typed, "--for", purpose, file)
 
     assert [load(file, {}).storage.path for file in purposes] == ["data", "data-other", "data-third"]
-
-
-def test_init_prints_the_install_command_if_rocksdb_is_missing(
-    typed: Typed, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    assert "pip install" not in init(typed, "--for", "queue", "first.toml")
-    monkeypatch.setattr(_next_steps, "find_spec", lambda name: None)
-    assert f"{sys.executable} -m pip install rocksdict" in init(typed, "--for", "queue")
 
 
 @pytest.mark.skipif(bool(os.geteuid()), reason="only root can give files away")

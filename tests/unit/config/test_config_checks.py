@@ -152,7 +152,9 @@ def test_an_empty_list_of_tokens_is_refused() -> None:
 
 
 def test_snapshot_every_error_names_the_engine_of_the_node() -> None:
-    ((_, why),) = checks.check_storage(Storage(snapshot_every=60.0), numbered(node("a", 1, storage="redis")))
+    ((_, why),) = checks.check_storage(
+        Storage(engine="memory", snapshot_every=60.0), numbered(node("a", 1, storage="redis"))
+    )
 
     assert why.startswith("must be 0 with storage.engine 'redis'")
 
@@ -162,7 +164,7 @@ def test_read_repair_is_refused_on_memcached() -> None:
     assert list(checks.check_repair(some, Storage(engine="rocksdb"))) == []
     assert list(checks.check_repair(Repair(), Storage(engine="memcached"))) == []
     mixed = numbered(node("a", 1), node("b", 11, storage="redis"))
-    assert list(checks.check_repair(some, Storage(), mixed)) == []
+    assert list(checks.check_repair(some, Storage(engine="memory"), mixed)) == []
 
     problems = list(checks.check_repair(some, Storage(engine="memcached")))
 
@@ -172,7 +174,7 @@ def test_read_repair_is_refused_on_memcached() -> None:
 
 def test_max_memory_is_refused_with_a_storage_server() -> None:
     limit = Limits(max_memory=1)
-    assert list(checks.check_memory(Storage(), limit)) == []
+    assert list(checks.check_memory(Storage(engine="memory"), limit)) == []
     assert list(checks.check_memory(Storage(engine="rocksdb"), limit)) == []
     assert list(checks.check_memory(Storage(engine="redis"), Limits())) == []
 

@@ -42,11 +42,9 @@ def test_the_shipped_file_shows_every_setting_with_its_default(file: File) -> No
         table = getattr(settings, section)
         remarks = set(re.findall(r"^# (\w+) = ", _text_of(section), re.MULTILINE))
         assert set(given[section]) | remarks == {each.name for each in attrs.fields(type(table))}
-        if section not in ("cluster", "storage"):
+        if section != "cluster":
             assert table == type(table)()
-    assert settings.storage == type(settings.storage)(snapshot_every=60)
-    assert settings.cluster == config.Cluster(name="demo", primaries="one rack")
-    assert config.Cluster().primaries == "spread"
+    assert settings.cluster == config.Cluster(name="demo", primaries="auto")
 
 
 def test_the_shipped_file_mentions_every_setting_of_a_node() -> None:
@@ -289,16 +287,16 @@ def test_engine_override_turns_off_the_snapshots_of_the_config_file(file: File) 
     assert [*both] == ["storage.snapshot_every"]
 
 
-@pytest.mark.parametrize("engine", ["rocksdb", "redis", "memcached"])
+@pytest.mark.parametrize("engine", ["memory", "redis", "memcached"])
 def test_changing_only_the_engine_of_the_shipped_file_is_enough(tmp_path: Path, engine: str) -> None:
     shipped = (Path(__file__).parents[3] / "cluster.toml").read_text(encoding="utf-8")
-    (tmp_path / "mine.toml").write_text(shipped.replace('\nengine = "memory"', f'\nengine = "{engine}"'))
+    (tmp_path / "mine.toml").write_text(shipped.replace('\nengine = "rocksdb"', f'\nengine = "{engine}"'))
     remarks: list[str] = []
 
     storage = load(tmp_path / "mine.toml", {}, remark=remarks.append).storage
 
     assert (storage.engine, storage.snapshot_every) == (engine, 0)
-    assert remarks == ['storage.snapshot_every has no effect, because no node has the engine "memory"']
+    assert remarks == []
 
 
 def test_cluster_token_file_is_used_only_if_the_config_has_no_admin_token(file: File) -> None:

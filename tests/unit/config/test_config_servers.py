@@ -130,9 +130,9 @@ def test_loopback_address_is_a_different_server_per_machine(file: File) -> None:
     assert list(problems) == ["nodes[1].storage_address"]
 
 
-def test_storage_address_is_refused_with_the_memory_engine(file: File) -> None:
+def test_storage_address_is_refused_without_a_storage_server(file: File) -> None:
     assert file.problems(node(storage_address="a:1")) == {
-        "nodes[0].storage_address": "means nothing with storage 'memory'"
+        "nodes[0].storage_address": "means nothing with storage 'rocksdb'"
     }
 
 

@@ -5,21 +5,22 @@ from typing import Any
 from unittest.mock import Mock
 
 import hiredis
-from attrs import define, field
+from attrs import define, evolve, field
 
 from tests.serving import serve_at_once
 from tests.unit.cluster.peer_subject import open_link
 from trio_dynomite.access.users import Users
 from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.cluster.liveness.presence import Liveness
+from trio_dynomite.config import Repair, Timeouts
 from trio_dynomite.config.nodes import NodeSettings
-from trio_dynomite.config.settings import Cluster, Settings
 from trio_dynomite.coordinator.coordinator import Coordinator
 from trio_dynomite.model import NodeState
 from trio_dynomite.node.raw import assemble
 from trio_dynomite.server.connection.connection import Connection
 from trio_dynomite.server.peer_users import PeerUsers
 from trio_dynomite.server.server import Server
+from trio_dynomite.testing.layouts import layout
 
 NOW_MS = 1_700_000_000_123
 
@@ -147,7 +148,7 @@ def make_subject(
         )
         for at, host in enumerate(hosts, 1)
     )
-    settings = Settings(cluster=Cluster(partitioner=partitioner), nodes=nodes)
+    settings = evolve(layout(partitioner=partitioner), timeouts=Timeouts(), repair=Repair(), nodes=nodes)
     raw = assemble(
         settings, "n1", (NOW_MS, 100.0), run_id="ab" * 20, rng=Random(1), log=lambda event, **facts: None
     )

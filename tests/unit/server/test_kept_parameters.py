@@ -153,7 +153,9 @@ def test_appendfsync_is_saved_by_config_rewrite_and_applied_by_a_reload(
     monkeypatch.setattr(
         type(server.coordinator.store), "sync_each_write", lambda _, is_on: calls.append(is_on)
     )
-    server.settings = before = evolve(server.settings, storage=Storage(engine="rocksdb"))
+    server.settings = before = evolve(
+        server.settings, storage=Storage(engine="rocksdb"), rocksdb=RocksDB(durability="everysec")
+    )
     always = evolve(before, rocksdb=RocksDB(durability="always"))
     say(simulation, A, "CONFIG", "SET", "appendfsync", "always")
     assert [edit.setting for edit in rewrite.edits(server, before)] == ["rocksdb.durability"]

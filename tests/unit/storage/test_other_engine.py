@@ -52,7 +52,10 @@ def test_cluster_gets_advice_if_no_node_can_read_its_files(tmp_path: Path) -> No
         (tmp_path / node.name / "snapshot").touch()
 
     assert "--set storage.path=" in str(problem_of_all(settings))
-    assert problem_of_all(with_storage(3, Storage(path=str(tmp_path), snapshot_every=1.0))) is None
+    assert (
+        problem_of_all(with_storage(3, Storage(engine="memory", path=str(tmp_path), snapshot_every=1.0)))
+        is None
+    )
 
 
 @pytest.mark.parametrize(("racks", "accept_loss"), [(3, False), (1, True)])
@@ -61,7 +64,7 @@ def test_store_reports_leftover_rocksdb_files_unless_accept_loss_is_set(
 ) -> None:
     before = store_maker(with_storage(racks, Storage(engine="rocksdb", path=str(tmp_path))), NODE)(SLOTS)
     before.close()
-    settings = with_storage(racks, Storage(path=str(tmp_path), accept_loss=accept_loss))
+    settings = with_storage(racks, Storage(engine="memory", path=str(tmp_path), accept_loss=accept_loss))
 
     assert not before.start.other_data
     assert ("holds a RocksDB" in store_maker(settings, NODE)(SLOTS).start.other_data) is not accept_loss
@@ -102,7 +105,7 @@ def test_a_node_remembers_that_its_data_is_in_an_external_redis(tmp_path: Path, 
 def test_a_node_remembers_in_which_external_redis_its_data_is(
     tmp_path: Path, database: int, port: int
 ) -> None:
-    before = external(with_storage(1, Storage(path=str(tmp_path))))
+    before = external(with_storage(1, Storage(engine="memory", path=str(tmp_path))))
     redis = evolve(before.redis, database=database, address=Endpoint(host="127.0.0.1", port=port))
     after = evolve(before, redis=redis)
     note_run(before, NODE, has_stopped=True)
@@ -117,9 +120,9 @@ def test_a_node_remembers_in_which_external_redis_its_data_is(
 
 
 def test_snapshot_counts_as_outdated_after_a_run_without_snapshots(tmp_path: Path) -> None:
-    settings = with_storage(3, Storage(path=str(tmp_path), snapshot_every=1.0))
+    settings = with_storage(3, Storage(engine="memory", path=str(tmp_path), snapshot_every=1.0))
     (tmp_path / NODE).mkdir()
-    note_run(with_storage(3, Storage(path=str(tmp_path))), NODE, has_stopped=True)
+    note_run(with_storage(3, Storage(engine="memory", path=str(tmp_path))), NODE, has_stopped=True)
 
     assert store_maker(settings, NODE)(SLOTS).start.may_lack_writes
 
@@ -128,7 +131,11 @@ def test_switch_back_to_an_engine_with_older_files_is_noticed(tmp_path: Path) ->
     on_disk = Storage(engine="rocksdb", path=str(tmp_path))
     store_maker(with_storage(3, on_disk), NODE)(SLOTS).close()
     (tmp_path / NODE / "snapshot").touch()
-    note_run(with_storage(3, Storage(path=str(tmp_path), snapshot_every=1.0)), NODE, has_stopped=True)
+    note_run(
+        with_storage(3, Storage(engine="memory", path=str(tmp_path), snapshot_every=1.0)),
+        NODE,
+        has_stopped=True,
+    )
 
     with pytest.raises(ConfigError, match="holds a snapshot"):
         store_maker(with_storage(1, on_disk), NODE)
@@ -200,20 +207,24 @@ def test_restarted_redis_store_gets_the_saved_members_and_the_expected_flush_mar
 
 @pytest.mark.parametrize("has_snapshot", [False, True])
 def test_saved_member_list_is_dropped_by_a_run_that_keeps_no_data(tmp_path: Path, has_snapshot: bool) -> None:
-    before = with_storage(3, Storage(path=str(tmp_path), snapshot_every=1.0))
+    before = with_storage(3, Storage(engine="memory", path=str(tmp_path), snapshot_every=1.0))
     store_maker(before, NODE)(SLOTS).metadata.keep_members(MEMBERS)
     if has_snapshot:
         (tmp_path / NODE / "snapshot").touch()
 
-    store_maker(with_storage(3, Storage(path=str(tmp_path))), NODE)(SLOTS).metadata.keep_members(MEMBERS)
+    store_maker(with_storage(3, Storage(engine="memory", path=str(tmp_path))), NODE)(
+        SLOTS
+    ).metadata.keep_members(MEMBERS)
 
     assert store_maker(before, NODE)(SLOTS).metadata.members == (MEMBERS if has_snapshot else b"")
 
 
-@pytest.mark.parametrize("storage", [Storage(snapshot_every=1.0), Storage(engine="redis")])
+@pytest.mark.parametrize("storage", [Storage(engine="memory", snapshot_every=1.0), Storage(engine="redis")])
 def test_members_are_remembered_after_a_change_of_the_engine(tmp_path: Path, storage: Storage) -> None:
     members = encode_members("demo", NODE, [], is_beside_disks=True)
-    store_maker(with_storage(3, Storage(path=str(tmp_path))), NODE)(SLOTS).metadata.keep_members(members)
+    store_maker(with_storage(3, Storage(engine="memory", path=str(tmp_path))), NODE)(
+        SLOTS
+    ).metadata.keep_members(members)
 
     store = store_maker(with_storage(3, evolve(storage, path=str(tmp_path))), NODE)(SLOTS)
 
@@ -221,7 +232,7 @@ def test_members_are_remembered_after_a_change_of_the_engine(tmp_path: Path, sto
 
 
 def test_members_file_is_deleted_once_no_node_has_a_disk_despite_an_old_snapshot(tmp_path: Path) -> None:
-    store = store_maker(with_storage(3, Storage(path=str(tmp_path))), NODE)(SLOTS)
+    store = store_maker(with_storage(3, Storage(engine="memory", path=str(tmp_path))), NODE)(SLOTS)
     store.metadata.keep_members(encode_members("demo", NODE, [], is_beside_disks=True))
     (tmp_path / NODE / "snapshot").touch()
 
@@ -231,7 +242,7 @@ def test_members_file_is_deleted_once_no_node_has_a_disk_despite_an_old_snapshot
 
 
 def test_remembered_members_stay_if_the_disk_is_full(tmp_path: Path, monkeypatch) -> None:
-    make = store_maker(with_storage(3, Storage(path=str(tmp_path))), NODE)
+    make = store_maker(with_storage(3, Storage(engine="memory", path=str(tmp_path))), NODE)
     store, members = make(SLOTS), encode_members("demo", NODE, [], is_beside_disks=True)
     store.metadata.keep_members(members)
     monkeypatch.setattr(members_file, "write_whole", Mock(side_effect=OSError("No space left")))
@@ -246,7 +257,7 @@ def test_node_in_memory_refuses_a_damaged_file_of_members(tmp_path: Path) -> Non
     (tmp_path / NODE / "members").write_bytes(b"damaged")
 
     with pytest.raises(ConfigError, match="Delete the file, and start this node while the others run"):
-        store_maker(with_storage(3, Storage(path=str(tmp_path))), NODE)(SLOTS)
+        store_maker(with_storage(3, Storage(engine="memory", path=str(tmp_path))), NODE)(SLOTS)
 
 
 @pytest.mark.parametrize("engine", ["memory", "redis"])
@@ -333,7 +344,7 @@ def test_database_that_is_reopened_without_its_latest_commits_ends_the_node(tmp_
 
 
 def test_store_notices_a_missing_snapshot_also_at_later_starts(tmp_path: Path) -> None:
-    settings = with_storage(3, Storage(path=str(tmp_path), snapshot_every=1.0))
+    settings = with_storage(3, Storage(engine="memory", path=str(tmp_path), snapshot_every=1.0))
 
     def has_lost_data() -> bool:
         note_run(settings, NODE, has_stopped=False)
@@ -349,7 +360,7 @@ def test_store_notices_a_missing_snapshot_also_at_later_starts(tmp_path: Path) -
 def test_kill_before_the_first_snapshot_is_a_loss_once_the_cluster_has_its_id(
     tmp_path: Path, founders: tuple[int, ...], has_lost: bool
 ) -> None:
-    settings = with_storage(3, Storage(path=str(tmp_path), snapshot_every=1.0))
+    settings = with_storage(3, Storage(engine="memory", path=str(tmp_path), snapshot_every=1.0))
     store_maker(settings, NODE)(SLOTS).metadata.keep_members(encode_members("demo", NODE, [], b"", founders))
     note_run(settings, NODE, has_stopped=False)
 

@@ -26,7 +26,7 @@ async def saved(
 ) -> bytes:
     """Return a node's snapshot. `meanwhile` is called after its first frame."""
     node, pieces = cluster.simulation.nodes[name], snapshot.pieces
-    settings = evolve(node.settings, storage=Storage(path=str(folder), snapshot_every=60.0))
+    settings = evolve(node.settings, storage=Storage(engine="memory", path=str(folder), snapshot_every=60.0))
     saver = make_snapshotter(settings, node.coordinator, node.turn)
     assert saver is not None
     saver.partitioner = ""
@@ -136,7 +136,9 @@ async def test_a_snapshot_has_whole_transactions_when_all_nodes_are_killed(
 
     monkeypatch.setattr(snapshot, "pieces", interrupted)
     monkeypatch.setattr(snapshot, "_PAGE_BYTES", 0)
-    settings = evolve(node.settings, storage=Storage(path=str(tmp_path), snapshot_every=60.0))
+    settings = evolve(
+        node.settings, storage=Storage(engine="memory", path=str(tmp_path), snapshot_every=60.0)
+    )
     saver = make_snapshotter(settings, node.coordinator, node.turn)
     assert saver is not None
     saver.partitioner = ""
@@ -169,7 +171,9 @@ async def test_unconfirmed_transaction_in_a_snapshot_is_rolled_back_after_a_rest
         return pieces(store, facts)
 
     monkeypatch.setattr(snapshot, "pieces", interrupted)
-    settings = evolve(node.settings, storage=Storage(path=str(tmp_path), snapshot_every=60.0))
+    settings = evolve(
+        node.settings, storage=Storage(engine="memory", path=str(tmp_path), snapshot_every=60.0)
+    )
     saver = make_snapshotter(settings, node.coordinator, node.turn)
     assert saver is not None
     assert node.disk is not None

@@ -53,11 +53,6 @@ def loaded(tmp_path):
     return load_with
 
 
-def test_a_file_is_warned_of_until_it_has_a_default(loaded):
-    assert 'homes.default = "west"' in homes_warning(loaded(""))
-    assert homes_warning(loaded('default = "none"')) is None
-
-
 def test_a_misspelt_home_is_warned_of_where_nodes_can_join(loaded):
     assert "names 'wset'" in homes_warning(
         loaded('default = "wset"', {"TRIO_DYNOMITE__CLUSTER__SEEDS": "127.0.0.1:7101"})

@@ -7,15 +7,16 @@ import os
 import shlex
 import shutil
 import sys
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import cache, partial
 
 from trio_dynomite.cli.launch import exits
-from trio_dynomite.config import Settings, kinds, load
+from trio_dynomite.config import Settings, kinds, load, upgrade
 from trio_dynomite.config.addresses import is_loopback
 from trio_dynomite.config.backup import destination_warning
-from trio_dynomite.config.checks import durability_warning, homes_warning
+from trio_dynomite.config.checks import check_rocksdict, homes_warning
 from trio_dynomite.config.file import ConfigFile, file_of_joined
+from trio_dynomite.config.load import stated_in
 from trio_dynomite.config.nodes import NodeSettings, listening_address
 from trio_dynomite.config.security import MAKE_SECRET
 from trio_dynomite.errors import ConfigError
@@ -47,11 +48,11 @@ def run(options: argparse.Namespace) -> int:
             settings = load(joined, os.environ, options.set, remarks.append, options.port)
         if getattr(options, "parent_fd", None) is None:  # else the supervisor has printed them
             print("".join([f"{options.file}: {remark}\n" for remark in remarks]), end="", file=sys.stderr)
+        check_rocksdict(settings, options.file)
         if options.command == "check":
-            warnings = durability_warning(settings), homes_warning(settings)
-            for warning in filter(None, (*warnings, destination_warning(settings.backup))):
+            for warning in filter(None, (homes_warning(settings), destination_warning(settings.backup))):
                 print(f"{options.file}: warning: {warning}", file=sys.stderr)
-            return check(settings)
+            return check(settings, stated_in(options.file, os.environ, options.set))
         if options.command == "restore":
             return restore_one(settings, options)
         from trio_dynomite.cli.launch.former_nodes import check_former_nodes
@@ -68,8 +69,10 @@ def run(options: argparse.Namespace) -> int:
         return exits.CLEAN
 
 
-def check(settings: Settings) -> int:
-    """Print the ring and the owners of its parts. The configuration is valid if this function is called."""
+def check(settings: Settings, stated: Collection[str]) -> int:
+    """Print the ring and the owners of its parts. The configuration is valid if this function is called.
+
+    `stated` names the settings that it gives."""
     from trio_dynomite.topology import describe, partitioner, planner, ring
 
     chosen = partitioner.make(settings.cluster.partitioner, settings.cluster.hash_tag)
@@ -82,6 +85,9 @@ def check(settings: Settings) -> int:
     print(described, end="")
     if settings.cluster.seeds is not None and "\nwarning: " in described:
         print("This counts only the nodes of the file. If others have joined, add them to [[nodes]].")
+    if lines := upgrade.former_lines(settings, stated):
+        print("\nIf you upgrade from 0.5.0, these lines keep its behaviour (docs/upgrade.md):\n")
+        print(upgrade.as_toml(lines), end="")
     sys.stdout.flush()
     return exits.CLEAN
 
@@ -196,8 +202,7 @@ def run_all(settings: Settings, options: argparse.Namespace) -> int:
         has_redis_cli = shutil.which("redis-cli") is not None
         needs_file = "client_port" in settings.tls.ports  # for the certificates
         cli = program.suggested(options if needs_file else argparse.Namespace(), "cli")
-        init = f"{program.typed()} init"
-        print(welcome(settings, local, pids, cli=cli, init=init, has_redis_cli=has_redis_cli), flush=True)
+        print(welcome(settings, local, pids, cli=cli, has_redis_cli=has_redis_cli), flush=True)
 
     supervisor = Supervisor(
         commands={node.name: child_command(options, node.name) for node in local},

@@ -14,12 +14,11 @@ def welcome(
     pids: Mapping[str, int],
     *,
     cli: str = "trio-dynomite cli",
-    init: str = "trio-dynomite init",
     has_redis_cli: bool = True,
 ) -> str:
     """Return a short guide for the first use of a cluster.
 
-    `cli` and `init` run those commands. All commands in the text work in the same directory.
+    `cli` runs that command. All commands in the text work in the same directory.
     """
 
     def client(node: NodeSettings) -> str:
@@ -48,7 +47,6 @@ def welcome(
             f"Kill one:   kill -9 {pids[first.name]}    # {first.name}, which starts again",
             *_dashboard(settings, local),
             *_memory(settings, local),
-            *_presets(settings, init),
             "Stop:       Ctrl-C",
             "",
         ]
@@ -67,17 +65,7 @@ def _memory(settings: Settings, local: Sequence[NodeSettings]) -> list[str]:
     engines = {settings.engine_of(node) for node in local}
     if engines != {kinds.MEMORY} or settings.storage.snapshot_every:
         return []
-    if settings.limits.max_memory and settings.limits.max_memory_policy != "noeviction":
-        return ["Data:       a cache in memory, and gone when all nodes have stopped"]
-    return [
-        "Data:       in memory, and gone when all nodes have stopped. To keep it, add to the configuration:",
-        '            snapshot_every = "1m" in [storage]',
-    ]
-
-
-def _presets(settings: Settings, init: str) -> list[str]:
-    is_demo = settings.cluster.name == "demo"  # as in the files of `./run` and plain `init`
-    return [f"Real use:   {init} --for cache|queue|database FILE"] if is_demo else []
+    return ["Data:       in memory, and gone when all nodes have stopped"]
 
 
 def _is_here(node: NodeSettings) -> bool:

@@ -12,6 +12,7 @@ import msgspec
 from attrs import define
 
 from trio_dynomite.cluster import legacy
+from trio_dynomite.cluster.bootstrap.choices import Choices
 from trio_dynomite.cluster.identity import Identity
 from trio_dynomite.cluster.map.members import Members
 from trio_dynomite.cluster.recovery.data_ring import DataRing
@@ -38,6 +39,7 @@ class StoredState:
     horizons: Horizons
     losses: Losses
     partitions: Partitions
+    choices: Choices
     is_read: bool = False
     _kept_loss: int = 0
 
@@ -60,6 +62,7 @@ class StoredState:
         if is_copy:  # it needs no previous replica, and its new peers must not seem to be older
             ranges = ranges | {"began_ms": 0} if ranges and members.stored.last_ring.has_other_slots else None
         self._read_ranges(ranges or {})
+        self.choices.recall({} if is_copy else kept)
         members.stored.keep()
         if is_own and not is_copy:
             self.partitions.recall(kept)
@@ -107,6 +110,7 @@ class StoredState:
             "data": identity.data,
             "founders": sorted(identity.founders),
             "is_upgraded": identity.is_upgraded,
+            **self.choices.stored(),
         }
         if self.last_loss:
             stored["last_loss"] = self.last_loss

@@ -13,6 +13,7 @@ from typing import Any
 from attrs import define
 from msgspec.structs import asdict
 
+from trio_dynomite.cluster.bootstrap.choices import Choices
 from trio_dynomite.cluster.bootstrap.founders import ClusterId
 from trio_dynomite.cluster.bootstrap.histories import Histories
 from trio_dynomite.cluster.bootstrap.recognition import Recognition
@@ -43,12 +44,19 @@ class Handshake:
     cluster_id: ClusterId
     histories: Histories
     losses: Losses
+    choices: Choices
 
     def claim(self, caller: Peer | None = None, *, callee: str | None = None) -> list[Any]:
         """The identity for a call to `callee`, or for the answer to a caller."""
         ids = self.identity
         expects = None if callee is None else self.recognition.expectation(callee)
-        return Claim(ids.run, ids.data, ids.founders, self.histories.own(caller, callee), expects).packed()
+        history = self.histories.own(caller, callee)
+        return Claim(ids.run, ids.data, ids.founders, history, expects, self.choices.home).packed()
+
+    def join(self, claim: Claim) -> None:
+        """Take what another node of this cluster knows of its beginning."""
+        self.cluster_id.join(claim.founders)
+        self.choices.hear(claim.home)
 
     # This node calls
 
@@ -84,10 +92,11 @@ class Handshake:
         for acceptor in list(self.roster.acceptors):
             if acceptor.peer is peer and acceptor.run and claim.run and acceptor.run != claim.run:
                 acceptor.pipe.close(f"another run of {peer.name} answers at its address")
-        self.cluster_id.join(claim.founders)
+        self.join(claim)
 
-    def refused(self, peer: Peer, refusal: Refuse) -> None:
-        """Note that a peer has refused this node."""
+    def refused(self, peer: Peer | None, refusal: Refuse) -> None:
+        """Note that a peer or a seed has refused this node."""
+        self.choices.meet(refusal.reason)
         self.recognition.refused(peer, refusal)
 
     # A peer calls
@@ -99,6 +108,8 @@ class Handshake:
             packed = caller.members
         else:
             packed = [] if caller.member is None else [caller.member]
+        if caller.cluster == self.roster.settings.cluster:
+            self.choices.meet(caller.fingerprint)
         reason = members.admission.why_foreign(caller.protocol, caller.cluster, caller.fingerprint)
         if reason := reason or why_too_old(caller):
             return Refuse(reason)
@@ -134,7 +145,7 @@ class Handshake:
 
     def welcome(self, peer: Peer, claim: Claim) -> list[Any]:
         """Accept the identity of a caller, and return the one for the answer."""
-        self.cluster_id.join(claim.founders)
+        self.join(claim)
         if claim.history is not None:
             self.histories.hear(peer, claim.history)
         return self.claim(peer)
@@ -172,13 +183,13 @@ class Handshake:
     @property
     def news(self) -> object:
         """The parts of the claim that peers must learn without a new connection, when they change."""
-        return self.identity.founders, self.losses.news
+        return self.identity.founders, self.choices.home, self.losses.news
 
     def hear_news(self, acceptor: Acceptor, claim: Claim) -> None:
-        """Process a peer's new founders and losses."""
+        """Process a peer's new founders, default home and losses."""
         foreign = self.recognition.why_foreign(claim)
         if foreign is None:
-            self.cluster_id.join(claim.founders)
+            self.join(claim)
             if claim.history is not None:
                 self.losses.hear_news(acceptor.peer, claim.history)
         else:

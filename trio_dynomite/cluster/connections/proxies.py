@@ -84,7 +84,8 @@ class Proxies:
         """Why a caller cannot be a proxy of this cluster; None if it can."""
         if hello.name == self.roster.node.name or hello.name in self.roster.peers:
             return f"{hello.name!r} is the name of a node"
-        return self.handshake.members.admission.why_foreign(hello.protocol, hello.cluster, hello.fingerprint)
+        admission = self.handshake.members.admission
+        return admission.why_foreign(hello.protocol, hello.cluster, hello.fingerprint, is_proxy=True)
 
     def expect(self, name: str, datacenter: str, rack: str) -> Peer:
         """Return the proxy of this name, which may be new, and not connected yet."""

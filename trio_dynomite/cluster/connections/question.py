@@ -77,7 +77,7 @@ class Question:
                 others = members.table.known.keys() - {answer.name}
                 self.failure = why_not(self.certificate, (answer.name, self.address[0]), others)
             if self.failure is None:
-                handshake.cluster_id.join(claim.founders)
+                handshake.join(claim)
                 self.failure = members.discovery.answered(
                     self.address, answer.name, answer.members, answer.cluster_map
                 )
@@ -85,7 +85,7 @@ class Question:
             self.failure = f"it refused: {answer.reason}"
             members.discovery.seeds.refused(self.address, answer.reason)
             if isinstance(answer, Refuse):
-                handshake.recognition.refused(None, answer)
+                handshake.refused(None, answer)
 
     def drained(self) -> None:
         """Nothing waits for room here."""

@@ -1,5 +1,7 @@
 """The settings that the roster and the peers need."""
 
+from collections.abc import Mapping
+
 from attrs import define
 
 from trio_dynomite.model import Node
@@ -13,10 +15,14 @@ class RosterSettings:
     """The settings of one node's roster."""
 
     cluster: str
-    fingerprint: str
-    """Describes the partitioner; it must be the same on all nodes."""
-    other_fingerprints: tuple[str, ...] = ()
-    """The same with the other values of `cluster.primaries`, which a cluster map overrides."""
+    fingerprints: Mapping[str, str]
+    """What must be the same on all nodes, for each value of `cluster.primaries`."""
+    primaries: str
+    """The value that this node has. A cluster map overrides it."""
+    states_primaries: bool
+    """Whether that is from its file. Otherwise, it follows the cluster (`bootstrap/choices.py`)."""
+    may_choose_home: bool
+    """Whether the cluster chooses a default home: the file names none, and its storage can have one."""
     request_s: float
     heartbeat_s: float
     down_after_s: float
@@ -32,8 +38,6 @@ class RosterSettings:
     """With more unacknowledged bytes besides the longest frame, the link is closed."""
     spreads: bool | None
     """Whether primaries are spread over all racks, as in `Ring.of`."""
-    spreads_in_file: bool | None = True
-    """The same by `cluster.primaries`, which a cluster map overrides."""
     has_tokens: bool = True
     """This node has configured tokens, or those that Dynomite's partitioners give it."""
     weight: int = 1
@@ -50,6 +54,11 @@ class RosterSettings:
     hints_per_peer_max: int
     hints_rate: int
     """Bytes of hints a second that are delivered, to all peers together."""
+
+    @property
+    def fingerprint(self) -> str:
+        """That of this node."""
+        return self.fingerprints[self.primaries]
 
     @property
     def lease_s(self) -> float:

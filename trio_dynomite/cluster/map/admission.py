@@ -59,15 +59,18 @@ class Admission:
     def __attrs_post_init__(self) -> None:
         self.roster.broadcasts.listen(Forgetting, self._on_forgetting)
 
-    def why_foreign(self, protocol: int, cluster: str, fingerprint: str) -> str | None:
+    def why_foreign(
+        self, protocol: int, cluster: str, fingerprint: str, *, is_proxy: bool = False
+    ) -> str | None:
         """Why a caller belongs to another cluster; None if it does not."""
         settings = self.roster.settings
         if protocol != PROTOCOL:
             return f"you speak peer protocol {protocol}, this node {PROTOCOL}"
         if cluster != settings.cluster:
             return f"you are of cluster {cluster!r}, this node of {settings.cluster!r}"
-        is_planned = self.table.known_map.is_voted and fingerprint in settings.other_fingerprints
-        if fingerprint != settings.fingerprint and not is_planned:
+        is_told_primaries = is_proxy or self.table.known_map.is_voted
+        accepted = settings.fingerprints.values() if is_told_primaries else [settings.fingerprint]
+        if fingerprint not in accepted:
             return (
                 f"your partitioner is {fingerprint}, this node's {settings.fingerprint}: copy these settings"
                 " from the cluster's file"

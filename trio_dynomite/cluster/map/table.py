@@ -20,6 +20,7 @@ from attrs import define, evolve, field
 from trio_dynomite.cluster.legacy import OldData
 from trio_dynomite.cluster.map.known_map import KnownMap, epoch_zero
 from trio_dynomite.cluster.roster import Roster
+from trio_dynomite.config.kinds import PRIMARIES
 from trio_dynomite.membership.member import Member, Status, after, encode_member
 from trio_dynomite.membership.ring import as_owner, is_on_ring, nodes_of
 from trio_dynomite.model import Node, NodeState
@@ -63,7 +64,9 @@ class MemberTable:
         self.known_map = KnownMap(self.roster.node.name, zero, listed=self.listed.values())
 
     def _epoch_zero(self, nodes: Iterable[Node]) -> ClusterMap:
-        return epoch_zero(nodes, self.roster.own.ring.partitioner, spreads=self.roster.settings.spreads)
+        settings = self.roster.settings
+        spreads = settings.spreads if settings.is_proxy else PRIMARIES[settings.primaries]
+        return epoch_zero(nodes, self.roster.own.ring.partitioner, spreads=spreads)
 
     def allow_joins(self) -> None:
         """Let seeds give the members, and not the file.
@@ -160,6 +163,12 @@ class MemberTable:
             self.adopt(nodes)
             self._digest = None
         self.on_map()
+
+    def use_primaries(self, primaries: str) -> None:
+        """Take another value of `cluster.primaries`, before this node serves."""
+        if primaries != self.roster.settings.primaries:
+            self.roster.settings.primaries = primaries
+            self.update_ring()
 
     def follow_view(self, packed: bytes) -> None:
         """On a proxy, take the cluster map of a node whose ring it has adopted."""

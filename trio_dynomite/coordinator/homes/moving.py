@@ -24,6 +24,7 @@ from trio_dynomite.topology.changes import MapError
 from trio_dynomite.topology.homes import Homes, Homing
 
 if TYPE_CHECKING:
+    from trio_dynomite.cluster.bootstrap.choices import Choices
     from trio_dynomite.cluster.links.broadcast import Reply
     from trio_dynomite.cluster.map.members import Members
     from trio_dynomite.cluster.roster import Roster
@@ -51,7 +52,9 @@ class HomeMoves:
     routing: HomeRouting
     steps: HomeSteps
     demotion: Demotion
-    of_file: Homes = field(factory=Homes)
+    choices: Choices
+    stated: Homes = field(factory=Homes)
+    """The rules in this node's file."""
     obstacle: str = ""
     """On the voter that leads: why the change does not go on."""
     _is_asking: bool = False
@@ -64,6 +67,11 @@ class HomeMoves:
         self.routing.follow(self._homing_of(cluster_map), leaving)
         if not self.roster.settings.is_proxy:
             self.demotion.follow()
+
+    @property
+    def of_file(self) -> Homes:
+        """The rules that count while the cluster map has none."""
+        return replace(self.stated, default=self.stated.default or self.choices.default_home)
 
     def _homing_of(self, cluster_map: ClusterMap) -> Homing:
         return cluster_map.homing or Homing(self.of_file)

@@ -23,6 +23,7 @@ from msgspec.structs import replace
 
 from trio_dynomite.cluster.map.discovery import UNANSWERED_SEEDS
 from trio_dynomite.cluster.map.members import Members
+from trio_dynomite.config.kinds import PRIMARIES
 from trio_dynomite.coordinator.moves.last_copy import LastCopy
 from trio_dynomite.coordinator.moves.lost import force
 from trio_dynomite.coordinator.moves.proposals import Proposal
@@ -120,7 +121,8 @@ class FromFile:
     def _edited(self, cluster_map: ClusterMap) -> ClusterMap:
         members, settings = self.members, self.roster.settings
         if not members.table.has_seeds:
-            return with_list(cluster_map, members.table.listed.values(), spreads=settings.spreads_in_file)
+            spreads = PRIMARIES[settings.primaries] if settings.states_primaries else cluster_map.spreads
+            return with_list(cluster_map, members.table.listed.values(), spreads=spreads)
         if not self.decides:
             return cluster_map
         # A file with tokens need not list the rest of its rack, and those of the chart do not.

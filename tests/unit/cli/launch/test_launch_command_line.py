@@ -16,7 +16,7 @@ from trio_dynomite.__main__ import main
 from trio_dynomite.cli import _ports, _program
 from trio_dynomite.cli.launch import command_line, commands, machine
 from trio_dynomite.cli.launch.welcome import welcome
-from trio_dynomite.config import load
+from trio_dynomite.config import checks, load
 
 CLUSTER_TOML = str(Path(__file__).parents[4] / "cluster.toml")
 
@@ -43,34 +43,26 @@ def test_a_wrong_configuration_is_reported_with_exit_code_2(
     assert "did you mean 'name'?" in told
 
 
-APART = (
-    "nodes.node1.host=10.0.0.1 nodes.node2.host=10.0.0.2 nodes.node3.host=db3 access.allow_unprotected=true"
-)
-
-
-@pytest.mark.parametrize(
-    ("overrides", "warns"),
-    [
-        ("", False),
-        ("nodes.node2.host=127.0.0.2", False),
-        (APART, True),
-        (f"{APART} limits.max_memory=1gb", True),
-        (f"{APART} limits.max_memory_policy=allkeys-lru", True),
-        (f"{APART} storage.engine=redis redis.append_only=no", True),
-        (f"{APART} limits.max_memory=1gb limits.max_memory_policy=allkeys-lru", False),
-        (f"{APART} storage.snapshot_every=1m", False),
-        (f"{APART} storage.engine=rocksdb", False),
-        (f"{APART} storage.engine=memcached", False),
-        (f"{APART} storage.engine=redis redis.stamps=false", False),
-    ],
-)
-def test_check_warns_if_several_machines_keep_no_data_and_are_no_cache(
-    overrides: str, warns: bool, capsys: pytest.CaptureFixture[str]
+def test_check_prints_the_lines_that_keep_the_former_defaults(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    given = [f"--set={one}" for one in ("storage.snapshot_every=0", *overrides.split())]
+    file = tmp_path / "cluster.toml"
+    file.write_text('[cluster]\nbase_port = 7100\n[[nodes]]\nname = "a"\nrack = "a"\n')
 
-    assert command_line.run(["check", CLUSTER_TOML, *given]) == 0
-    assert ("warning: no node keeps its data" in capsys.readouterr().err) == warns
+    assert command_line.run(["check", str(file), "--set", "rocksdb.durability=always"]) == 0
+    assert capsys.readouterr().out.endswith('(docs/upgrade.md):\n\n[storage]\nengine = "memory"\n')
+    assert command_line.run(["check", CLUSTER_TOML]) == 0
+    assert "upgrade" not in capsys.readouterr().out
+
+
+def test_node_without_rocksdict_says_so_and_never_falls_back_to_memory(
+    monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    monkeypatch.setattr(checks, "find_spec", lambda name: None)
+
+    assert command_line.run([CLUSTER_TOML, "--node", "node1"]) == 2
+    assert "-m pip install rocksdict" in capsys.readouterr().err
+    assert command_line.run(["check", CLUSTER_TOML, "--set", "storage.engine=memory"]) == 0
 
 
 def test_environment_variables_override_the_file(
@@ -157,7 +149,7 @@ PIDS = {"node1": 71, "node2": 72, "node3": 73}
 
 
 def test_welcome_text_shows_the_first_commands_to_try() -> None:
-    settings = load(CLUSTER_TOML, {}, ["storage.snapshot_every=0"])
+    settings = load(CLUSTER_TOML, {}, ["storage.engine=memory"])
 
     told = welcome(settings, settings.nodes, PIDS, cli="./run cli")
 
@@ -165,10 +157,8 @@ def test_welcome_text_shows_the_first_commands_to_try() -> None:
         "redis-cli -p 8102 set greeting hello\n",
         "redis-cli -p 8302 get greeting\n",
         "kill -9 71 ",
-        "trio-dynomite init --for cache|queue|database FILE\n",
         " http://127.0.0.1:22222/\n",
         "in memory, and gone when all nodes have stopped",
-        ' snapshot_every = "1m" in [storage]\n',
     ):
         assert line in told
 
@@ -190,7 +180,7 @@ def test_welcome_text_includes_a_host_other_than_localhost() -> None:
 
 def test_welcome_text_leaves_out_features_that_are_off() -> None:
     overrides = [f"nodes.node{number}.admin_port=0" for number in (1, 2, 3)]
-    settings = load(CLUSTER_TOML, {}, [*overrides, "storage.snapshot_every=5m"])
+    settings = load(CLUSTER_TOML, {}, overrides)
 
     told = welcome(settings, settings.nodes, PIDS)
 
