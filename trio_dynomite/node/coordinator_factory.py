@@ -39,6 +39,7 @@ from trio_dynomite.storage.memory import memory_store
 from trio_dynomite.storage.native_keyspace import keyspace_class
 from trio_dynomite.storage.store import Store
 from trio_dynomite.topology.cluster_map import with_owner
+from trio_dynomite.topology.homes import NO_HOME
 from trio_dynomite.topology.partitioner import Partitioner, make
 from trio_dynomite.topology.ring import Ring
 from trio_dynomite.turn import Turn
@@ -199,7 +200,7 @@ def _roster_settings(
         fingerprints={primaries: fingerprint_of(primaries, partitioner, able) for primaries in PRIMARIES},
         primaries=cluster.primaries or AUTO,
         states_primaries=cluster.primaries is not None,
-        may_choose_home=may_have_homes and settings.homes.default is None,
+        stated_home=settings.homes.rules.default if may_have_homes else NO_HOME,
         has_tokens=has_tokens,
         weight=node.weight,
         rack_size=rack_size,

@@ -4,8 +4,8 @@ A running cluster keeps both, so a node takes them from its stored state, or els
 
 1. Nodes with other primaries refuse each other. So a node that has never served takes those of the first
    node that differs from it. Without one, they are "auto".
-2. The default home is chosen when a node first serves and has heard of none. It is the datacenter of the
-   first node in its file. If nodes have chosen apart, the earliest choice wins.
+2. The default home is chosen when a node first serves and has heard of none. It is the one that its file
+   states, or else the datacenter of its first node. If nodes have chosen apart, the earliest choice wins.
 3. A cluster of a version that chose no home has none. But a single datacenter is always the home, so that
    its keys stay there when a second one joins.
 """
@@ -20,6 +20,7 @@ from attrs import define
 from trio_dynomite.cluster.map.table import MemberTable
 from trio_dynomite.cluster.roster import Roster
 from trio_dynomite.protocol.messages import NO_CHOICE, ChosenHome
+from trio_dynomite.topology.homes import NO_HOME
 
 _UNSTORED_PRIMARIES = "spread"
 """Those of a cluster whose stored state names none."""
@@ -41,7 +42,8 @@ class Choices:
         """Read the stored state; it is empty if the node has none of this cluster."""
         home = kept.get("home", NO_CHOICE) if kept else None
         primaries = kept.get("primaries", _UNSTORED_PRIMARIES) if kept else None
-        self.home = None if home is None else (home[0], home[1])
+        if home is not None:
+            self._use_home((home[0], home[1]))
         if not self.roster.settings.states_primaries:
             self._are_primaries_open = primaries is None
             self.table.use_primaries(primaries or self.roster.settings.primaries)
@@ -54,9 +56,10 @@ class Choices:
     def choose(self) -> None:
         """Decide what is still open, since the node begins to serve."""
         self._are_primaries_open = False
-        is_single = len(self._datacenters) == 1
-        if self.home is None or (is_single and self.home[1] != self.roster.node.datacenter):
-            self._use_home((self.roster.turn.now_ms, self._first_datacenter))
+        roster, stated = self.roster, self.roster.settings.stated_home
+        is_single = len(self._datacenters) == 1 and not stated
+        if self.home is None or (is_single and self.home[1] not in (roster.node.datacenter, NO_HOME)):
+            self._use_home((roster.turn.now_ms, stated or self._first_datacenter))
         self.keep()
 
     # Primaries
@@ -89,7 +92,7 @@ class Choices:
     def default_home(self) -> str:
         """The home of the keys for which the file names none; "" if they have none, or need none."""
         settings = self.roster.settings  # those of a proxy have the choice of the nodes
-        if settings.is_proxy or not settings.may_choose_home or len(self._datacenters) == 1:
+        if settings.is_proxy or settings.stated_home or len(self._datacenters) == 1:
             return ""
         return self._first_datacenter if self.home is None else self.home[1]
 

@@ -21,8 +21,8 @@ class RosterSettings:
     """The value that this node has. A cluster map overrides it."""
     states_primaries: bool
     """Whether that is from its file. Otherwise, it follows the cluster (`bootstrap/choices.py`)."""
-    may_choose_home: bool
-    """Whether the cluster chooses a default home: the file names none, and its storage can have one."""
+    stated_home: str
+    """The default home in its file; "none" if its storage can have none, and "" if it follows the cluster."""
     request_s: float
     heartbeat_s: float
     down_after_s: float
