@@ -7,7 +7,7 @@ from pathlib import Path
 from tests import needs, time_limit
 from trio_dynomite.testing.local import LocalNode
 
-FIRST, SECOND, THIRD, LATEST = "538522e", "6469675", "58b0701a", "8c852b09"
+FIRST, SECOND, THIRD, FOURTH, LATEST = "538522e", "6469675", "58b0701a", "8c852b09", "5cdf5cdb"
 _ROOT = Path(__file__).parents[1]
 _FOLDER = _ROOT / "build" / "released"
 """The code stays here, so that Python compiles each module of a release only once."""

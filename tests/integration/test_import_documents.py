@@ -13,7 +13,7 @@ from tests.integration.moving import following, outcome_of, run, serving, stop
 from tests.integration.test_json import MODULE, SINGLE, TOO_DEEP, needs_module, rdb
 from tests.integration.test_modules import sections
 from tests.integration.test_upgrade import start_released
-from tests.released import LATEST
+from tests.released import FOURTH
 from tests.servers import VALKEY, binary_of
 from trio_dynomite.cli.migration import target
 from trio_dynomite.cli.migration.entries import Entry
@@ -73,7 +73,7 @@ def test_busy_document_skips_copies_but_not_the_last(make_cluster, hold_ports, t
 
 
 def test_node_of_0_4_0_gets_the_documents_of_a_backup(make_cluster):
-    node = start_released(make_cluster(SINGLE, start=False), LATEST)["node1"]
+    node = start_released(make_cluster(SINGLE, start=False), FOURTH)["node1"]
 
     async def restore():
         async with target.opened(Options(seeds=((HOST, node.port),)), print) as cluster:

@@ -18,7 +18,7 @@ from tests.integration.setups import proxy
 from tests.integration.test_cluster_backups import backup, restore
 from tests.integration.test_cluster_backups import sections as with_backups
 from tests.integration.test_modules import sections
-from tests.released import LATEST, code_of, run_released
+from tests.released import FOURTH, code_of, run_released
 from tests.servers import VALKEY, binary_of
 from trio_dynomite.cli.migration.aof_file import AppendOnly
 from trio_dynomite.cli.migration.changes import changes_of
@@ -106,7 +106,7 @@ def test_backup_returns_also_the_values_that_no_command_reads(make_cluster, tmp_
 def test_commands_wait_for_the_last_upgrade_and_then_read_what_was_imported(make_cluster, tmp_path):
     cluster = make_cluster(start=False)
     for node in cluster:
-        run_released(node, code_of(LATEST))
+        run_released(node, code_of(FOURTH))
     cluster.start()
     first, second, last = cluster
     with client(first, QUORUM) as db:

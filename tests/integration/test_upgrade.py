@@ -23,7 +23,7 @@ from tests.integration.cluster import (
 from tests.integration.conftest import MakeCluster
 from tests.integration.released_data import ENGINES, READS, WRITES, sections
 from tests.integration.seeded import SeededNodes, seed
-from tests.released import FIRST, LATEST, SECOND, THIRD, code_of, run_released
+from tests.released import FIRST, FOURTH, LATEST, SECOND, THIRD, code_of, run_released
 from trio_dynomite import __version__
 from trio_dynomite.testing.local import LocalCluster, LocalNode, wait_until
 
@@ -70,6 +70,7 @@ def test_rolling_upgrade_through_the_releases_loses_nothing(make_cluster: MakeCl
     # The first release can lose writes at DC_ONE when it is stopped.
     with Writers([*cluster], QUORUM) as writers:
         upgrade(cluster, writers, code_of(THIRD))
+        upgrade(cluster, writers, code_of(FOURTH))
         upgrade(cluster, writers, code_of(LATEST))
         assert all(map(is_released, cluster))
         upgrade(cluster, writers)
@@ -100,7 +101,7 @@ def test_rolling_upgrade_finishes_an_edit_and_loses_nothing(
         for node in [*[first, others[0]][:restarted], *cluster]:
             node.stop()
             if (restarted := restarted - 1) < 0:
-                run_released(node, code_of(LATEST))
+                run_released(node, code_of(FOURTH))
             node.start()
             node.wait_ready()
         wait_until(lambda: ring not in [node.info("dynomite")["ring"] for node in cluster], "the switch")
@@ -211,7 +212,7 @@ def test_seeds_of_the_last_release_and_of_this_one_answer_each_other(tmp_path: P
 
 
 @pytest.mark.parametrize("engine", ENGINES)
-@pytest.mark.parametrize("commit", [SECOND, THIRD, LATEST])
+@pytest.mark.parametrize("commit", [SECOND, THIRD, FOURTH, LATEST])
 def test_data_of_later_releases_opens_whole(
     make_cluster: MakeCluster, commit: str, tmp_path: Path, engine: str
 ) -> None:

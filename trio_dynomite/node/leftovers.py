@@ -7,7 +7,7 @@ from attrs import frozen
 from trio_dynomite.config import Settings, kinds
 from trio_dynomite.config.servers import NO_FILE
 from trio_dynomite.errors import ConfigError, ConfigProblem
-from trio_dynomite.storage.folder import EXTERNAL, has_data, other_data
+from trio_dynomite.storage.folder import EXTERNAL, LOADED, has_data, other_data
 from trio_dynomite.storage.last_run import read_last_run
 
 
@@ -49,6 +49,15 @@ def uses_files(settings: Settings) -> bool:
     return settings.storage.engine != kinds.MEMORY or bool(settings.storage.snapshot_every)
 
 
+def takes_snapshot_over(settings: Settings, name: str) -> bool:
+    """Whether node `name` has RocksDB now, and its last data is a snapshot."""
+    path = Path(settings.storage.path, name)
+    last = read_last_run(path)
+    was_in_memory = last is None or last.engine in ("", kinds.MEMORY)
+    is_only_data = was_in_memory and has_data(path, kinds.MEMORY) and not has_data(path, kinds.ROCKSDB)
+    return settings.storage.engine == kinds.ROCKSDB and (is_only_data or (path / LOADED).exists())
+
+
 def leftovers_of(settings: Settings, name: str) -> Leftovers:
     """Look into the directory of node `name`, whose own settings these are."""
     path, engine = Path(settings.storage.path, name), directory_engine(settings)
@@ -84,6 +93,8 @@ def check_leftovers(settings: Settings, name: str) -> Leftovers:
 
 def problem_of_all(settings: Settings) -> ConfigProblem | None:
     """Say what to do if no node of the file can serve before another one does."""
+    if any([takes_snapshot_over(settings.of_node(node.name), node.name) for node in settings.nodes]):
+        return None
     found = [leftovers_of(settings.of_node(node.name), node.name) for node in settings.nodes]
     if not all([files.need_replica for files in found]):
         return None

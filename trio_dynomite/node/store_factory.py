@@ -32,6 +32,7 @@ from trio_dynomite.node.leftovers import (
     directory_engine,
     is_cache,
     place_of,
+    takes_snapshot_over,
     uses_files,
 )
 from trio_dynomite.storage import last_run
@@ -46,7 +47,7 @@ from trio_dynomite.storage.members_file import (
 from trio_dynomite.storage.saving import Saver, Turn
 from trio_dynomite.storage.start import BEHIND, COMPLETE, WRITTEN
 from trio_dynomite.storage.store import Store
-from trio_dynomite.topology.partitioner import Partitioner
+from trio_dynomite.topology.partitioner import Partitioner, make
 
 if TYPE_CHECKING:
     from trio_dynomite.storage.rocksdb.backups import Series
@@ -75,6 +76,8 @@ def store_maker(settings: Settings, name: str) -> Callable[[Partitioner], Store]
     """Return a function that makes the store of node `name`. Raises ConfigError if its directory cannot be
     used, or has the only copy of the data in the files of another engine."""
     path, engine = folder_of(settings, name), directory_engine(settings)
+    if takes_snapshot_over(settings, name):
+        _take_snapshot_over(settings, path)
     files, last = check_leftovers(settings, name), last_run.read_last_run(path)
 
     def make_store(partitioner: Partitioner) -> Store:
@@ -102,6 +105,13 @@ def store_maker(settings: Settings, name: str) -> Callable[[Partitioner], Store]
         return store
 
     return make_store
+
+
+def _take_snapshot_over(settings: Settings, path: Path) -> None:
+    from trio_dynomite.storage.rocksdb.from_snapshot import take_snapshot_over
+
+    partitioner = make(settings.cluster.partitioner, settings.cluster.hash_tag)
+    take_snapshot_over(path, in_memory(partitioner), partitioner.fingerprint, log_event)
 
 
 def note_run(settings: Settings, name: str, *, has_stopped: bool, write_counter: int = 0) -> None:

@@ -7,6 +7,8 @@ from types import MappingProxyType
 from trio_dynomite.storage.files import is_being_written, write_whole
 
 SNAPSHOT = "snapshot"
+LOADED = "snapshot.loaded"
+"""A directory with a RocksDB that has all data of the snapshot (`rocksdb/from_snapshot.py`)."""
 EXTERNAL = "external-redis"
 """Stands for the engine of a node whose Redis runs already. It does not read the files of a managed one."""
 _DAMAGED = "damaged"

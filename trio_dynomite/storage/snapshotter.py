@@ -199,23 +199,27 @@ def restored(
     be read. It has the last known members in both cases.
 
     Raises ConfigError if the snapshot was made with other settings, or the node may not read it."""
-    store = _loaded(folder, make_store, partitioner, log)
+    store = make_store()
+    if why := read_snapshot(folder, store, partitioner, log):
+        (folder / SNAPSHOT).replace(folder / DAMAGED)
+        log("snapshot.refused", reason=why, told=f"the node starts empty; the file is {DAMAGED} now")
+        store = make_store()
     store.start = evolve(store.start, has_lost_data=(folder / DAMAGED).exists())
     keep_members_in(folder, store, log)
     return store
 
 
-def _loaded(
-    folder: Path, make_store: Callable[[], Store], partitioner: str, log: Callable[..., None]
-) -> Store:
-    path, store = folder / SNAPSHOT, make_store()
-    began_s = time.monotonic()
+def read_snapshot(folder: Path, store: Store, partitioner: str, log: Callable[..., None]) -> str:
+    """Read the snapshot in `folder` into an empty store, if there is one. Return its damage, or "".
+
+    Raises ConfigError like `restored`."""
+    path, began_s = folder / SNAPSHOT, time.monotonic()
     gc.disable()  # all that is made here stays
     try:
         with path.open("rb", 1 << 20) as file:
             facts = snapshot.load(file.read, store, partitioner)
     except FileNotFoundError:
-        return store
+        return ""
     except PermissionError as why:  # not damaged: perhaps another user has put it back
         problem = f"{why.strerror}: let the node's user read the file, or move it away to start empty"
         raise ConfigError(str(path), (ConfigProblem("storage.path", problem),)) from None
@@ -223,13 +227,11 @@ def _loaded(
         problem = f"{why}: change the setting back, or move the file away to start empty"
         raise ConfigError(str(path), (ConfigProblem("cluster.partitioner", problem),)) from None
     except (SnapshotError, OSError, ValueError, LookupError, TypeError, AttributeError) as why:
-        path.replace(folder / DAMAGED)
-        log("snapshot.refused", reason=str(why), told=f"the node starts empty; the file is {DAMAGED} now")
-        return make_store()
+        return str(why) or repr(why)
     finally:
         gc.enable()
     seconds = round(time.monotonic() - began_s, 2)
     age_s = time.time() - facts["time_ms"] / 1000
     keys = store.key_count(0, len(store.records) - 1)
     log("snapshot.restored", keys=keys, age_s=round(age_s), seconds=seconds)
-    return store
+    return ""

@@ -45,7 +45,7 @@ def test_single_node_refuses_to_start_with_a_snapshot_that_its_engine_ignores(
 
 
 def test_cluster_gets_advice_if_no_node_can_read_its_files(tmp_path: Path) -> None:
-    settings = with_storage(3, Storage(engine="rocksdb", path=str(tmp_path)))
+    settings = with_storage(3, Storage(engine="redis", path=str(tmp_path)))
     for node in settings.nodes:
         assert problem_of_all(settings) is None
         (tmp_path / node.name).mkdir()

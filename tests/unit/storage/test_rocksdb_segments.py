@@ -11,7 +11,7 @@ from random import Random
 import pytest
 
 from tests.engines import litter
-from tests.released import LATEST, code_of
+from tests.released import FOURTH, code_of
 from tests.rocks import keyspace
 from tests.unit.storage.test_rocksdb_full_disk import Full
 from trio_dynomite.data.long_string import SEGMENT
@@ -145,7 +145,7 @@ def test_the_last_release_refuses_segments(tmp_path: Path) -> None:
         ks.put(b"k", VALUE)
         ks.patch(b"k", b"append", b"x")
     program = f"import {open_store.__module__} as it; it.open_store({str(tmp_path)!r}, len, {PARTITIONER!r})"
-    variables = {**os.environ, "PYTHONPATH": str(code_of(LATEST)), "PYTHONSAFEPATH": "1"}
+    variables = {**os.environ, "PYTHONPATH": str(code_of(FOURTH)), "PYTHONSAFEPATH": "1"}
 
     ended = subprocess.run(
         [sys.executable, "-c", program], env=variables, capture_output=True, text=True, check=False

@@ -27,6 +27,7 @@ from trio_dynomite.storage.rocksdb.backups import Series, unfinished
 from trio_dynomite.storage.rocksdb.opening import Tuning
 from trio_dynomite.storage.rocksdb.store import RocksStore, open_store
 from trio_dynomite.storage.saving import read_in_turn
+from trio_dynomite.storage.store import Store
 
 _FOR_WRITING = Tuning(cache=32 << 20, write_buffer=8 << 20, open_files=64)
 _RECORDS_A_STEP, _SLOTS_A_STEP = 100, 256
@@ -60,14 +61,7 @@ class Copies(Series):
     async def write_into(self, folder: Path) -> None:
         """As in `Saver`."""
         folder.parent.mkdir(parents=True, exist_ok=True)
-        target = open_store(
-            str(folder),
-            self.store.slot_of,
-            self.partitioner,
-            tuning=_FOR_WRITING,
-            cache_bytes=0,
-            has_core=False,
-        )
+        target = open_target(folder, self.store, self.partitioner)
         with closing(target):
             await self._fill(target, folder)
         if target.disk.error is not None:  # of the last commit
@@ -84,7 +78,7 @@ class Copies(Series):
                 raise BackupError("the ring has changed meanwhile")
             if (free := free_bytes(folder)) < self.reserve:
                 raise NoRoomError(f"{free} bytes are free, fewer than storage.reserve ({self.reserve})")
-            self._write(target, copies)
+            write_copies(target, copies)
             while target.disk.stall_s() > _STALL_S:
                 await trio.sleep(_STALL_S)
 
@@ -97,21 +91,32 @@ class Copies(Series):
 
     async def _read(self, slots: list[int]) -> list[Copy]:
         store = self.store
+        when_open = partial(store.when_open, slots)
+        return await read_in_turn(self.turn, when_open, lambda: [copy_of(store, slot) for slot in slots])
 
-        def copy(slot: int) -> Copy:
-            records = [(key, pack_record(record)) for key, record in store.walk(slot)]
-            return slot, store.flush_stamps[slot], store.horizons[slot], records
 
-        return await read_in_turn(self.turn, partial(store.when_open, slots), lambda: [*map(copy, slots)])
+def open_target(folder: Path, source: Store, partitioner: str) -> RocksStore:
+    """Make a RocksDB that is only filled with the records of `source`."""
+    return open_store(
+        str(folder), source.slot_of, partitioner, tuning=_FOR_WRITING, cache_bytes=0, has_core=False
+    )
 
-    def _write(self, target: RocksStore, copies: list[Copy]) -> None:
-        for slot, flush_stamp, horizon, records in copies:
-            if flush_stamp:
-                target.flush(slot, slot, flush_stamp)
-            if horizon:
-                target.set_horizon(slot, horizon)
-            for key, packed in records:
-                target.set(slot, key, unpack_record(packed))
-        target.commit()
-        if target.disk.error is not None:
-            raise OSError(target.disk.error)
+
+def copy_of(store: Store, slot: int) -> Copy:
+    """Read an open slot."""
+    records = [(key, pack_record(record)) for key, record in store.walk(slot)]
+    return slot, store.flush_stamps[slot], store.horizons[slot], records
+
+
+def write_copies(target: RocksStore, copies: list[Copy]) -> None:
+    """Write and commit some slots. Raises OSError."""
+    for slot, flush_stamp, horizon, records in copies:
+        if flush_stamp:
+            target.flush(slot, slot, flush_stamp)
+        if horizon:
+            target.set_horizon(slot, horizon)
+        for key, packed in records:
+            target.set(slot, key, unpack_record(packed))
+    target.commit()
+    if target.disk.error is not None:
+        raise OSError(target.disk.error)
