@@ -50,7 +50,10 @@ def test_bare_file_of_the_last_release_gets_disks_and_keeps_its_keys_and_primari
 
 def test_snapshots_of_the_last_release_become_the_data_of_rocksdb(make_cluster, tmp_path):
     cluster = start_released(make_cluster(sections=sections("memory", tmp_path), start=False), LATEST)
-    for request in [*WRITES, ["FUNCTION", "LOAD", "#!lua name=a\nredis.register_function('f', function() end)"]]:
+    for request in [
+        *WRITES,
+        ["FUNCTION", "LOAD", "#!lua name=a\nredis.register_function('f', function() end)"],
+    ]:
         assert not isinstance(cluster["node1"].command(*request), Exception), request
     cluster_id = cluster["node1"].info("dynomite")["cluster_id"]
 
