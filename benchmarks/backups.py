@@ -15,6 +15,7 @@ from benchmarks.measure import Plan
 from benchmarks.tables import Figures, markdown_table, rounded
 from benchmarks.wire import Client
 from trio_dynomite.testing.local import LocalCluster, LocalNode
+from trio_dynomite.testing.sections import QUICK, overlaid
 
 _ENGINES = {"memory": "Memory", "rocksdb": "RocksDB"}
 _KEYS = (1_000_000, 10_000_000)
@@ -46,7 +47,8 @@ def measure(plan: Plan) -> Figures:
 
 
 def _single(engine: str) -> LocalCluster:
-    return LocalCluster({"dc1": [1]}, {"storage": {"engine": engine}, "admin": {"token": "t" * 16}})
+    own = {"storage": {"engine": engine}, "admin": {"token": "t" * 16}}
+    return LocalCluster({"dc1": [1]}, overlaid(QUICK, own))
 
 
 def _start(cluster: LocalCluster, *words: str) -> subprocess.Popen[bytes]:

@@ -6,7 +6,6 @@ import signal
 import subprocess
 import sys
 from collections.abc import Callable, Mapping
-from importlib.util import find_spec
 from pathlib import Path
 
 import trio_dynomite
@@ -67,8 +66,6 @@ def prepare() -> None:
             sys.exit(f"{program} not found: install Debian's {package}")
     if servers.installed("valkey-server") is None:
         sys.exit("Valkey not found: sh scripts/servers.sh installs it")
-    if find_spec("rocksdict") is None:
-        sys.exit("rocksdict not found: sh scripts/venv.sh test installs it")
     # Without this, nodes compile the package at each start where the environment disables bytecode files.
     os.environ["PYTHONDONTWRITEBYTECODE"] = ""
     os.environ.setdefault("PYTHONPYCACHEPREFIX", str(Path(sys.prefix, "pycache")))

@@ -20,6 +20,7 @@ from benchmarks.wire import Client, ReplyError, parse_info
 from trio_dynomite import config
 from trio_dynomite.model import Level
 from trio_dynomite.testing.local import HOST, LocalCluster, LocalNode, Sections, held_ports, wait_until
+from trio_dynomite.testing.sections import QUICK, overlaid
 
 START_S = 60.0
 STOP_S = 10.0
@@ -156,7 +157,7 @@ def cluster(
 
     With a `checkout`, they run its code."""
     levels = {"consistency": {"read": shape.level.name, "write": shape.level.name}}
-    nodes = LocalCluster({"dc1": [shape.nodes] * shape.racks}, {**levels, **(sections or {})})
+    nodes = LocalCluster({"dc1": [shape.nodes] * shape.racks}, overlaid(QUICK, levels, sections or {}))
     for node in nodes if checkout else ():
         node.variables = {**node.variables, "PYTHONPATH": str(checkout), "PYTHONSAFEPATH": "1"}
     with nodes:

@@ -5,6 +5,7 @@ from pathlib import Path
 from benchmarks.relays import Relays
 from trio_dynomite.protocol.frames import FrameReader, Kind
 from trio_dynomite.testing.local import PATIENCE_S, LocalCluster, LocalNode, Sections, wait_until
+from trio_dynomite.testing.sections import QUICK, overlaid
 
 _NAME = 3
 """The place of a node's name in HELLO."""
@@ -19,10 +20,8 @@ class _Relayed(LocalCluster):
         self, layout: dict[str, list[int]], sections: Sections | None, directory: Path | None
     ) -> None:
         self._relays = Relays(_caller_of)
-        self._sections = {
-            "consistency": {"read": "DC_QUORUM", "write": "DC_QUORUM"},
-            **(sections or {}),
-        }
+        quorum = {"consistency": {"read": "DC_QUORUM", "write": "DC_QUORUM"}}
+        self._sections = overlaid(QUICK, quorum, sections or {})
         super().__init__(layout, self._sections, directory)
 
     def configure(self, sections: Sections) -> None:

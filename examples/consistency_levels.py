@@ -38,7 +38,7 @@ def main() -> None:
         cluster.start()
         attempt("DC_QUORUM", clients["DC_QUORUM"], "GET", "key")
         for name in cluster.nodes:
-            attempt(f"DC_ONE at {name}", connect(cluster, stack, name), "GET", "key")
+            attempt(f"DC_ONE at {name}", connect(cluster, stack, name, "DC_ONE"), "GET", "key")
 
 
 def is_down(cluster: LocalCluster, name: str) -> bool:

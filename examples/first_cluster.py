@@ -12,13 +12,11 @@ from _shared import connect
 
 from trio_dynomite.testing.local import LocalCluster
 
-QUORUM = {"consistency": {"read": "DC_QUORUM", "write": "DC_QUORUM"}}
-
 
 def main() -> None:
     """Write on one node, read on the others, kill one, and continue."""
     with ExitStack() as stack:
-        cluster = stack.enter_context(LocalCluster({"dc1": [1, 1, 1]}, QUORUM))
+        cluster = stack.enter_context(LocalCluster({"dc1": [1, 1, 1]}))
         print(
             f"Three nodes run, from this cluster.toml:\n\n{(cluster.directory / 'cluster.toml').read_text()}"
         )
@@ -37,7 +35,7 @@ def main() -> None:
         cluster["node1"].start()
         cluster["node1"].wait_ready()
         back = connect(cluster, stack, "node1", "DC_ONE")
-        print("\nnode1 restarted empty, and copied all data from the others before it served clients:")
+        print("\nnode1 restarted, and copied what it had missed before it served clients:")
         print(f"node1: greeting={back.get('greeting')} visits={back.get('visits')}")
 
 

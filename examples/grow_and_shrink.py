@@ -1,7 +1,7 @@
 """Grow a cluster on this machine and shrink it again, while a client writes and checks keys.
 
     python examples/grow_and_shrink.py
-    python examples/grow_and_shrink.py --nodes 12 --keys 1000000 --engine rocksdb
+    python examples/grow_and_shrink.py --nodes 12 --keys 1000000 --engine memory
 
 It types the commands of an operator: `init`, a `join` for each new node, and one `remove`.
 """
@@ -141,11 +141,11 @@ def main() -> None:
     parser = argparse.ArgumentParser()
     parser.add_argument("--nodes", type=int, default=6)
     parser.add_argument("--keys", type=int, default=5000)
-    parser.add_argument("--engine", choices=("memory", "rocksdb"), default="memory")
+    parser.add_argument("--engine", choices=("rocksdb", "memory"), default="rocksdb")
     parser.add_argument("--timeout", default="2", help="seconds for timeouts.request and timeouts.down_after")
     options = parser.parse_args()
     settings = {"CONSISTENCY__READ": "DC_QUORUM", "CONSISTENCY__WRITE": "DC_QUORUM"}
-    settings |= {"STORAGE__ENGINE": options.engine, "STORAGE__SNAPSHOT_EVERY": "0"}
+    settings |= {"STORAGE__ENGINE": options.engine}
     settings |= {"TIMEOUTS__REQUEST": options.timeout, "TIMEOUTS__DOWN_AFTER": options.timeout}
     with ExitStack() as stack:
         ports = stack.enter_context(held_ports(10 * options.nodes))[::10]

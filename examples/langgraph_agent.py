@@ -20,12 +20,6 @@ from langgraph.graph.state import CompiledStateGraph
 
 from trio_dynomite.testing.local import HOST, LocalCluster, held_ports
 
-DATABASE = {
-    "cluster": {"name": "database", "primaries": "one rack"},
-    "consistency": {"read": "DC_QUORUM", "write": "DC_QUORUM"},
-    "storage": {"engine": "rocksdb"},
-    "rocksdb": {"durability": "always"},
-}
 THREAD = {"configurable": {"thread_id": "shopping"}}
 
 
@@ -65,7 +59,7 @@ def proxy(cluster: LocalCluster) -> Iterator[str]:
 
 def main() -> None:
     """Talk to the agent, kill the primary, and continue: first with the same agent, then with a new one."""
-    with LocalCluster({"dc1": [1, 1, 1]}, DATABASE) as cluster, proxy(cluster) as url:
+    with LocalCluster({"dc1": [1, 1, 1]}) as cluster, proxy(cluster) as url:
         cluster.wait_stable()
         with new_agent(url) as agent:
             print("Three nodes run:")

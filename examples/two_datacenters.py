@@ -2,9 +2,9 @@
 
     python examples/two_datacenters.py
 
-DC_QUORUM waits only for the local datacenter; replication to the other one is asynchronous. Increments in
-both datacenters add up, because each node counts its own, and reads return the sum. Lists do not merge, so
-the queue has a home: the west writes it, also for clients in the east.
+DC_QUORUM waits only for the local datacenter; replication to the other one is asynchronous. Keys have
+their home in the first datacenter: the west writes the queue, also for clients in the east. The counter is
+given no home, so both sides write it, and their increments add up.
 """
 
 from contextlib import ExitStack
@@ -17,7 +17,7 @@ from trio_dynomite.testing.local import LocalCluster, wait_until
 def main() -> None:
     """Write on both sides, kill one, continue on the other, and restart the first."""
     with ExitStack() as stack:
-        homes = {"default": "west", "prefixes": {"visits": "none", "name": "none"}}
+        homes = {"prefixes": {"visits": "none", "name": "none"}}
         cluster = stack.enter_context(LocalCluster({"west": [1, 1], "east": [1, 1]}, {"homes": homes}))
         west = connect(cluster, stack, "node1", "DC_QUORUM")
         east = connect(cluster, stack, "node3", "DC_QUORUM")
@@ -50,7 +50,7 @@ def main() -> None:
         each = connect(cluster, stack, "node1", "DC_EACH_SAFE_QUORUM")
         attempt("west, a quorum in each datacenter", each, "SET", "name", "Joan")
 
-        print("\nThe east restarts empty, and copies the data that it missed:")
+        print("\nThe east restarts, and copies the data that it missed:")
         cluster.start()
         east = connect(cluster, stack, "node3", "DC_QUORUM")
         attempt("east", east, "GET", "visits")

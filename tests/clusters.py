@@ -4,35 +4,17 @@ from uuid import uuid4
 
 from tests.needs import need
 from trio_dynomite.testing.local import PATIENCE_S, LocalCluster, LocalNode, Sections, wait_until
+from trio_dynomite.testing.sections import QUICK, overlaid
 
 PATIENT: Sections = {
     "timeouts": {"down_after": "20s", "request": "10s", "script": "10s"},
     "redis": {"silent_after": "20s"},
     "memcached": {"silent_after": "20s"},
 }
-QUICK: Sections = {
-    "cluster": {"primaries": "spread"},
-    "consistency": {"read": "DC_ONE", "write": "DC_ONE"},
-    "homes": {"default": "none"},
-    "storage": {"engine": "memory"},
-    "redis": {"append_only": "everysec"},
-    "rocksdb": {"durability": "everysec"},
-}
-"""Most tests need no disk, and wait for none. Every node is primary for some keys, so that all take part."""
 SUSPICIOUS: Sections = {"timeouts": {"down_after": "2s"}}
 """For tests that wait until a frozen node is given up. A killed node is given up without a timeout."""
 NO_TIMEOUTS: Sections = {"timeouts": {"down_after": "1h", "request": "1h"}}
 """For tests of what happens immediately: if it happens at all, no timeout has caused it."""
-
-
-def overlaid(*layers: Sections) -> dict[str, dict[str, object]]:
-    """All settings of the layers. A later one wins, and leaves a setting out with None."""
-    merged: dict[str, dict[str, object]] = {}
-    for layer in layers:
-        for name, settings in layer.items():
-            both = {**merged.get(name, {}), **settings}
-            merged[name] = {key: value for key, value in both.items() if value is not None}
-    return merged
 
 
 class PatientCluster(LocalCluster):

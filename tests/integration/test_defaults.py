@@ -2,12 +2,12 @@
 
 import pytest
 
-from tests.clusters import QUICK
 from tests.integration import forking
 from tests.integration.cluster import QUORUM, Writers, assert_kept, primary_of
 from tests.integration.released_data import READS, WRITES, sections
 from tests.integration.test_upgrade import run_this, start_released, upgrade
 from tests.released import LATEST
+from trio_dynomite.testing.sections import QUICK
 
 pytestmark = pytest.mark.integration
 BARE = {section: dict.fromkeys(settings) for section, settings in QUICK.items()}
