@@ -53,15 +53,14 @@ def test_the_page_shows_how_the_setups_differ() -> None:
     pages.check(PAGE.name, "differences", pages.table(["Setting", *map(str.capitalize, purposes)], rows))
 
 
-def test_two_datacenters_are_the_database_with_one_more_line_for_each_node_and_a_home() -> None:
+def test_two_datacenters_are_the_database_with_one_more_line_for_each_node() -> None:
     text = written("--hosts 10.1.0.1")
     for network, name in (("10.1", "west"), ("10.2", "east")):
         text = re.sub(rf'(host = "{network}\..*\n)', rf'\1datacenter = "{name}" # added\n', text)
-    text += '\n[homes] # added\ndefault = "west"\n'
     Path("cluster.toml").write_text(text, encoding="utf-8")
 
     places = [node.place for node in load("cluster.toml", {}).nodes]
 
     assert places == [(name, f"rack{at}") for name in ("west", "east") for at in (1, 2, 3)]
-    last_node_and_home = text[text.rindex("[[nodes]]") :]
-    pages.check(PAGE.name, "datacenters", f"```toml\n{last_node_and_home}```\n")
+    last_node = text[text.rindex("[[nodes]]") :]
+    pages.check(PAGE.name, "datacenters", f"```toml\n{last_node}```\n")
