@@ -1,13 +1,10 @@
 """Our side of the comparisons about access control: the server's answers over a server that is little more
 than its users, without a coordinator."""
 
-from collections.abc import Callable
-from functools import cached_property
 from typing import Any
 
 from attrs import define, field
 
-from tests.unit.server.answers_subject import without_peers
 from trio_dynomite.access.user import User
 from trio_dynomite.access.users import Users
 from trio_dynomite.commands.table import find, lookup
@@ -62,16 +59,11 @@ class AclServer:
     users: Users = field(factory=Users)
     coordinator: Coordinator = field(factory=Coordinator)
     of_redis: dict[int, "AclSession"] = field(factory=dict)
-    shared: int = 0
-    """How often the other nodes were told."""
+    shared_users = property(lambda self: self)
 
-    @cached_property
-    def peer_users(self):
-        return without_peers(self.users)
-
-    def share_users(self, then: Callable[[], None]) -> None:
-        self.shared += 1
-        then()
+    def confirm(self, connection: object, names: object, reply: bytes) -> bytes:
+        """It has no other nodes."""
+        return reply
 
     @property
     def by_id(self) -> dict[int, "AclSession"]:

@@ -48,7 +48,7 @@ def test_rewritten_settings_survive_a_restart(make_cluster: MakeCluster) -> None
     assert "secret" not in text
     assert (after.st_uid, after.st_gid) == (before.st_uid, before.st_gid)
     assert stat.S_IMODE(after.st_mode) == 0o640
-    assert sorted(os.listdir(path.parent)) == ["cluster.toml", "node1.log"]
+    assert sorted(os.listdir(path.parent)) == ["cluster.toml", "data", "node1.log"]
 
     users = node.command("ACL", "LIST")
     assert node.stop() == 0

@@ -158,9 +158,8 @@ async def test_a_failed_rewrite_is_answered_and_a_failed_reload_is_repeated(
     assert await ask(node, "ACL", "SETUSER", "app", "on", ">password") == b"OK"
     fail_once(monkeypatch, ConfigFile, "change")
     assert "internal error" in str(await ask(node, "CONFIG", "REWRITE"))
-    assert problems(node) == {"users_unsaved": "", "job_fails": "CONFIG REWRITE (InjectedError)"}
+    assert problems(node) == {"job_fails": "CONFIG REWRITE (InjectedError)"}
     assert await ask(node, "CONFIG", "REWRITE") == b"OK"
-    assert "users_unsaved" not in problems(node)
 
     file.path.write_text(file.path.read_text() + '\n[limits]\nmax_memory = "1gb"\n')
     fail_once(monkeypatch, Reload, "_take")

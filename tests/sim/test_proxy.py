@@ -135,18 +135,18 @@ def test_clients_of_all_proxies_are_listed_and_can_be_killed():
     assert not worker.is_open
 
 
-def test_a_proxy_follows_the_users_and_levels_of_most_nodes():
+def test_a_proxy_follows_edited_users_and_the_levels_of_most_nodes():
     settings = {"access.users": {"shop": "on >old +@all"}}
     cluster = with_proxies(proxies="p1", settings=settings)
     cluster.start_proxies("p2", settings={"consistency.write": "DC_ONE"})
     assert cluster.ask("p1", "AUTH shop old") == "OK"
     cluster.configure({"access.users": {"shop": "on >new +@all"}, **QUORUMS})
-    for name, password, level in [("a1", "old", "DC_ONE"), ("b1", "new", "DC_QUORUM")]:
+    for name, level in [("a1", "DC_ONE"), ("b1", "DC_QUORUM")]:
         cluster.stop(name)
         cluster.start(name)
         cluster.wait_settled()
         cluster.wait(0.5)
-        assert cluster.ask("p1", f"AUTH shop {password}") == "OK"
+        assert cluster.ask("p1", "AUTH shop new") == "OK"
         assert cluster.info("p1")["write_consistency"] == level
     assert cluster.ask("p1", "AUTH shop old").startswith("WRONGPASS")
     assert [cluster.info("p2")[f"{kind}_consistency"] for kind in ("read", "write")] == [

@@ -133,21 +133,17 @@ def test_a_third_node_sees_a_cut_link_and_since_when_keys_are_unavailable() -> N
     assert problems["keys_unavailable"]["since"] == problems["link_down"]["since"]
 
 
-def test_nodes_with_other_passwords_are_a_warning() -> None:
+def test_a_new_node_with_another_password_is_a_warning() -> None:
     first, second = ({"access.requirepass": sha256(one).hexdigest().encode()} for one in (b"one", b"two"))
-    cluster = SimCluster.started(settings=first)
-    cluster.configure(second)
-
-    def restart(*names: str) -> None:
-        for name in names:
-            cluster.kill(name)
-            cluster.start(name)
-            cluster.wait_settled()
-        cluster.wait(0.5)
-
-    restart("a1")
+    cluster = SimCluster("a1 b1 c1", settings=first)
+    cluster.configure(second, on="a1")
+    cluster.start()
+    cluster.wait_settled()
+    cluster.wait(0.5)
     assert cluster.problems("a1") == {"users_differ": "a1 has other users or passwords than b1 and c1"}
-    restart("b1", "c1")
+    cluster.configure(second)
+    cluster.reload("b1")
+    cluster.wait(5.0)
     assert cluster.problems("a1") == {}
 
 

@@ -52,7 +52,7 @@ GUIDES = {
     "runbooks.md#a-certificate-expires": "certificate_expires",
     "runbooks.md#nodes-refuse-each-other": "nodes_refuse rings_differ name_conflicts name_taken",
     "runbooks.md#a-side-job-fails": "job_fails",
-    "security.md#change-users-while-the-cluster-runs": "users_unsaved",
+    "security.md#change-users-while-the-cluster-runs": "users_unstored",
     "runbooks.md#a-port-is-taken": "shard_port_closed admin_port_closed",
     "runbooks.md#clients-get-unknown-or-timeout": "requests_fail",
     "runbooks.md#a-disk-is-full": "disk_full disk_nearly_full",

@@ -27,6 +27,7 @@ NOT_PURE = {
     "storage.folder": "looks at the files in a node's directory",
     "storage.last_run": "the note on how a node's last run ended",
     "storage.members_file": "the members in a node's directory",
+    "storage.users_file": "the users in a node's directory",
     "storage.rocksdb.backups": "the task that makes backups, and their directories",
     "storage.rocksdb.copying": "the task that makes the backups of a Redis",
     "storage.rocksdb.tidying": "the task that compacts what was deleted, in a thread",

@@ -241,13 +241,11 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             "Give all nodes the same file, and send them SIGHUP. To compare them:",
             "ACL LIST",
         ),
-        "users_unsaved": Advice(
-            NOTICE,
-            "The file of {name} lacks the changes of {count} user{s}",
-            "Users and passwords that only commands have set are lost when all nodes stop, also with data on"
-            " disk.",
-            "Add them to [access] in every copy of the file, and send SIGHUP. Or run this on each machine:",
-            "CONFIG REWRITE",
+        "users_unstored": Advice(
+            WARNING,
+            "{name} cannot store its users",
+            "{reason}. A restart of all nodes may bring revoked passwords back.",
+            "Make room in storage.path, and let the node write there. It tries again by itself.",
         ),
         "functions_missing": Advice(
             WARNING,

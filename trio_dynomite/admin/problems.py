@@ -44,7 +44,7 @@ _OF_BACKUPS = frozenset({"destination_missing", "restore_unfinished"})
 _SHARED = _OF_HOMES.union(
     _OF_BACKUPS,
     {"rings_differ", "peers_behind", "slots_moving", "move_stuck", "nodes_refuse", "seeds_unmet"},
-    {"users_unsaved", "node_busy"},
+    {"node_busy"},
 )
 """Several nodes report the same problem: the worst is shown."""
 _DEPARTURES = frozenset({"nodes_leaving", "nodes_left"})

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING
 from trio_dynomite.commands.scripting.shared import is_data
 from trio_dynomite.model import NodeState
 from trio_dynomite.server.answers.config.parameters import parameters, prepare
-from trio_dynomite.server.permission import share
 
 if TYPE_CHECKING:
     from trio_dynomite.node.process import NodeProcess
@@ -34,13 +33,12 @@ def carry_over(before: NodeProcess, node: NodeProcess) -> None:
 def _carry_shared(before: Server, server: Server) -> None:
     """Keep the timestamps of what all nodes share, so that it loses against changes missed meanwhile."""
     server.connections.users, events = before.users, before.notifications
-    share(server.connections)
     if events.since:
         server.notifications.want(events.letters, events.since)
     # Libraries are data: they come from the store.
     scripts = {name: one for name, one in before.scripts.shared.entries.items() if not is_data(name)}
     server.scripts.merge(scripts)
-    stamps = [server.users.newest, events.since, *[since for since, _ in scripts.values()]]
+    stamps = [server.users.history.newest, events.since, *[since for since, _ in scripts.values()]]
     server.coordinator.keyspace.clock.observe(max(stamps))
 
 

@@ -36,7 +36,7 @@ def lead(server: Server) -> None:
         levels, packed = (server.read_level, server.write_level), cluster.members.table.known_map.packed
         members = [encode_member(Member.of(node, 0)) for node in nodes]
         return View(
-            members, roster.settings.spreads, packed, levels, server.users.in_file, memory_parameters(server)
+            members, roster.settings.spreads, packed, levels, server.users.in_files, memory_parameters(server)
         )
 
     def count(acceptor: Acceptor, call: CountDatabases, answer: Reply) -> None:
@@ -61,7 +61,7 @@ def follow(server: Server, keeps: Container[str]) -> None:
             write = server.write_level if "consistency.write" in keeps else view.levels[1]
             server.set_levels(read, write)
         if before is None or view.users != before.users:
-            after_change(server.connections, server.users.follow_file(view.users))
+            after_change(server.connections, server.users.follow_files(view.users))
         if before is None or view.eviction != before.eviction:
             show_parameters(server, view.eviction)
 

@@ -65,6 +65,7 @@ from trio_dynomite.server.statistics.memory import machine_bytes, resident_bytes
 from trio_dynomite.storage.files import disk_space
 from trio_dynomite.storage.last_run import update_write_counter
 from trio_dynomite.storage.start import FIRST_NOTE_S, NOTE_S
+from trio_dynomite.storage.users_file import read_users, write_users
 
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.replication.read_repair import ReadRepair
@@ -142,6 +143,10 @@ class NodeProcess:
         )
         self.coordinator, self.server = coordinator, server = raw.coordinator, raw.server
         self.settings = settings = server.settings
+        folder = store_factory.folder_of(settings, self.name)
+        server.shared_users.open(
+            read_users(folder), partial(write_users, folder), uses_files=uses_files(settings)
+        )
         coordinator.eviction.index_limit = coordinator.eviction.index_limit or _index_limit(
             settings, self.name
         )
@@ -167,7 +172,7 @@ class NodeProcess:
         observer = Observer(self.server, self._turn, _platform(self.name))
         server.cpu_s, server.statistics.startup_bytes = time.process_time, startup_bytes
         if uses_files(settings):
-            server.disk_space = partial(disk_space, store_factory.folder_of(settings, self.name))
+            server.disk_space = partial(disk_space, folder)
         self._make_cluster_backups()
         drain_node = partial(drain, coordinator, self.hub.turn)
         self.admin = AdminTask(observer, drain_node, self.certificates, self.cluster_backups)

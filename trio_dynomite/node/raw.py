@@ -181,7 +181,7 @@ class RawNode:
         if state is NodeState.JOINING:  # the store is open
             recall_libraries(self.server)
         elif state is NodeState.NORMAL:
-            self.server.users.serve_from(self.coordinator.keyspace.clock.last)
+            self.server.shared_users.begin()
         self.gossip.gossip.announce(self.gossip.clock(), state=state)
         self.on_state(state)
 

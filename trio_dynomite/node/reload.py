@@ -115,7 +115,7 @@ class Reload:
         node.server.set_log_level = partial(configure, node.name)
         apply(node.server, self.started_with, evolve(self.settings, cluster=last.cluster, nodes=last.nodes))
         if self.file is not None:
-            node.server.users.file_id = self.file.access_id(boot_id() or socket.gethostname())
+            node.server.users.file.id = self.file.access_id(boot_id() or socket.gethostname())
             node.server.rewrite = partial(self._rewrite, node, self.file)
             self._follow_homes(node, self.file)
         self._has_begun.set()

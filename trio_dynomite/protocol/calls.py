@@ -382,13 +382,6 @@ class Reaches(NodeCall):
     peer: str
 
 
-class AskUsers(NodeCall):
-    """Asks for the name of each user, with the fields of its `Standing` (`access/standing.py`)."""
-
-    name = b"which users"
-    answer_form = list[tuple[bytes, list[list[bytes]] | None, bytes, bytes]]
-
-
 class Publish(NodeCall):
     """PUBLISH: the answer is the number of receivers."""
 

@@ -33,13 +33,13 @@ from trio_dynomite.coordinator.limits.eviction import OOM
 from trio_dynomite.coordinator.multi_key.atomic import may_touch
 from trio_dynomite.coordinator.replication.messages import Message
 from trio_dynomite.coordinator.requests.internal_commands import AS, IN, LISTS, PROBE
-from trio_dynomite.coordinator.routing.levels import shortfall
 from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.errors import CommandError
 from trio_dynomite.model import Level
 from trio_dynomite.native import lua_bridge
 from trio_dynomite.protocol.calls import Publish, PublishToShard, Source
-from trio_dynomite.protocol.replies import OK, PONG, ZERO, bulk, error, integer, text_of
+from trio_dynomite.protocol.replies import OK, PONG, ZERO, bulk, integer, text_of
+from trio_dynomite.server.confirming import confirmed, why_too_few
 from trio_dynomite.server.script_clock import ScriptClock
 from trio_dynomite.server.times import time_reply, timeout_ms
 from trio_dynomite.storage.undo import Undo
@@ -172,7 +172,7 @@ def share_data(
     coordinator = server.coordinator
     if (refusal := coordinator.disk.refusal_of_shared()) is not None:
         done(refusal)
-    elif (reason := _shortfall(coordinator, level)) is not None:
+    elif (reason := why_too_few(coordinator, level)) is not None:
         coordinator.counters.refused += 1
         done(nothing_done(reason))
     else:
@@ -184,22 +184,6 @@ def _drop_indexes(server: Server, level: Level, done: Callable[[bytes], None]) -
         share(server, [(FLUSH + INDEX, b"")], lambda: done(confirmed(server.coordinator, level, OK)))
     else:
         done(OK)
-
-
-def _shortfall(coordinator: Coordinator, level: Level) -> str | None:
-    """Return why too few nodes can store a library. The replicas of any range may confirm that it is current
-    (`current_functions.py`), so a quorum level needs those of every range."""
-    replica_sets = coordinator.table.replica_sets
-    if all([replica_set.write_shortfall[level] for replica_set in replica_sets]):
-        return replica_sets[0].write_shortfall[level]
-    reasons = [shortfall(level, one.racks, one.local, one.writers) for one in replica_sets if level]
-    return next(filter(None, reasons), None)
-
-
-def confirmed(coordinator: Coordinator, level: Level, reply: bytes) -> bytes:
-    """Return the reply to a change that was sent. A peer that has not answered is no longer up."""
-    reason = _shortfall(coordinator, level)
-    return reply if reason is None else error(f"UNKNOWN {reason}; the write may be kept")
 
 
 def _learn(server: Server, change: Change) -> Entries:

@@ -6,7 +6,7 @@ called for each of their commands.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
 from trio_dynomite.access import gate
@@ -14,7 +14,6 @@ from trio_dynomite.access.denial import NOT_AUTHENTICATED, Denial, Reason
 from trio_dynomite.access.passwords import HASH_MARK
 from trio_dynomite.access.user import User
 from trio_dynomite.access.words import DEFAULT
-from trio_dynomite.cluster.links.broadcast import Entries, Topic
 from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.errors import ProtocolError
 from trio_dynomite.protocol.replies import error
@@ -24,8 +23,6 @@ from trio_dynomite.server.modes import MULTI
 if TYPE_CHECKING:
     from trio_dynomite.server.connection.connection import Connection, Connections
 
-USERS = b"users"
-"""The topic under which nodes send each other their users."""
 STRANGERS_OUTPUT = 1 << 16
 """Bytes that a client that has not logged in may leave unread before it is disconnected."""
 TOPLEVEL = "toplevel"
@@ -154,18 +151,3 @@ def _end(connection: Connection, asking: Connection | None, why: str) -> None:
         connection.end_after_reply()
     else:
         connection.pipe.close(why)
-
-
-def share(shared: Connections) -> Callable[[Callable[[], None]], None]:
-    """Replicate changes of users to and from all nodes from now on. Return `Server.share_users`."""
-
-    def merge_users(changes: Entries) -> int:
-        changed = shared.users.merge(changes)
-        after_change(shared, changed)
-        if news := shared.users.changes({user.name for user in changed}):
-            common.pass_on(USERS, news)
-        return shared.users.newest
-
-    common = shared.coordinator.common
-    common.topics[USERS] = Topic(shared.users.changes, merge_users)
-    return lambda then: common.send(USERS, shared.users.changes(), then)

@@ -43,11 +43,10 @@ from trio_dynomite.server.modes import LOOKING, MONITORED, TIMED
 from trio_dynomite.server.monitor import Monitors
 from trio_dynomite.server.notifications import Notifications
 from trio_dynomite.server.pause import Pause
-from trio_dynomite.server.peer_users import PeerUsers
-from trio_dynomite.server.permission import share
 from trio_dynomite.server.report.troubles import Troubles
 from trio_dynomite.server.report.work import Work
 from trio_dynomite.server.sentinel.choice import Sentinel
+from trio_dynomite.server.shared_users import SharedUsers
 from trio_dynomite.server.shares import Shares
 from trio_dynomite.server.statistics.clients import Statistics
 from trio_dynomite.server.statistics.memory import resident_bytes
@@ -108,12 +107,10 @@ class Server:
     """Of "read" and "write", those that a parameter of Redis has raised to DC_QUORUM."""
     databases: Databases = field(init=False)
     census: Census = field(init=False)
-    peer_users: PeerUsers = field(init=False)
+    shared_users: SharedUsers = field(init=False)
     scripts: ScriptHost = field(init=False)
     functions: CurrentFunctions = field(init=False)
     indexes: Indexes = field(init=False)
-    share_users: Callable[[Callable[[], None]], None] = field(init=False)
-    """Sends changes of users to the other nodes, and calls its argument when they have them."""
     rewrite: Callable[[Callable[[bytes], None]], None] | None = None
     """CONFIG REWRITE: writes the configuration file, and calls what it is given with the reply."""
     set_log_level: Callable[[str], None] = lambda level: None
@@ -147,8 +144,7 @@ class Server:
         self.users.configure(self.settings.access.definitions)
         self.databases = Databases(self.coordinator, self.settings.cluster.databases)
         self.census = Census(self.coordinator)
-        self.share_users = share(self.connections)
-        self.peer_users = PeerUsers(self.coordinator.roster, lambda: self.users)
+        self.shared_users = SharedUsers(self.connections, self.after)
         self.scripts, self.functions = self.make_scripts(self), CurrentFunctions(self.coordinator)
         self.indexes = Indexes(self.coordinator, self.scripts.shared)
         key_uses.listen(self.coordinator)
@@ -167,6 +163,7 @@ class Server:
         self.notifications = Notifications(self.coordinator, self.pubsub, self.audience, self.shares)
         self.tracking = TrackingTable(self.connections, self.scripts, self.after)
         self.work, self.troubles = Work(self.coordinator, self.indexes), Troubles(self)
+        self.troubles.reasons["users_unstored"] = self.shared_users.why_unstored
         self._ids = ClientIds(self.coordinator)
         self.pause = Pause(self.connections, self.scripts)
         self.homes = Homeward(

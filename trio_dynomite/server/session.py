@@ -36,7 +36,6 @@ from trio_dynomite.server import (
     guards,
     key_uses,
     libraries,
-    peer_users,
     permission,
     transaction,
 )
@@ -637,8 +636,6 @@ class Session:
             if writes and connection.pending_reads:
                 return lambda: connection.pending_reads
         word = args[0].lower()
-        if word in peer_users.COMMANDS and self.server.peer_users.holds(connection, args):
-            return lambda: self.server.peer_users.has(connection)
         if word in current_functions.COMMANDS and self.server.functions.holds(connection, args):
             return lambda: self.server.functions.has(connection)
         return None

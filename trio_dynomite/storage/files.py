@@ -7,6 +7,7 @@ from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
 from typing import BinaryIO
+from zlib import crc32
 
 from attrs import define, field
 
@@ -84,6 +85,28 @@ def write_whole(path: Path, parts: Iterable[bytes]) -> int:
     finally:
         file.abort()
     return file.size
+
+
+def write_checked(path: Path, data: bytes) -> None:
+    """Like `write_whole`, with a checksum, and in a directory that may be missing."""
+    make_folder(path.parent)
+    write_whole(path, [crc32(data).to_bytes(4), data])
+
+
+def read_checked(path: Path) -> bytes:
+    """Return what `write_checked` has written. Raises OSError, also if it is damaged."""
+    data = path.read_bytes()
+    if data[:4] != crc32(data[4:]).to_bytes(4):
+        raise OSError(f"{path} is damaged: its checksum is wrong")
+    return data[4:]
+
+
+def make_folder(path: Path) -> None:
+    """Make a missing directory for its owner alone, so that it outlasts a power loss. Raises OSError."""
+    if not path.is_dir():
+        make_folder(path.parent)
+        path.mkdir(mode=0o700, exist_ok=True)
+        sync_folder(path.parent)
 
 
 def is_being_written(path: Path) -> bool:

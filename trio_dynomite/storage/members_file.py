@@ -5,11 +5,10 @@ from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
-from zlib import crc32
 
 from trio_dynomite.errors import ConfigError, ConfigProblem
 from trio_dynomite.membership.stored import is_beside_disks
-from trio_dynomite.storage.files import write_whole
+from trio_dynomite.storage.files import read_checked, write_checked
 from trio_dynomite.storage.folder import has_any_data
 from trio_dynomite.storage.store import Store
 
@@ -80,22 +79,17 @@ def last_members(folder: Path) -> bytes:
 
 def _read_members(path: Path, failed: Callable[[str], None]) -> bytes:
     try:
-        data = path.read_bytes()
+        return read_checked(path)
     except FileNotFoundError:
         return b""
     except OSError as why:
         failed(str(why))
         return b""
-    if data[:4] != crc32(data[4:]).to_bytes(4):
-        failed(f"{path} is damaged: its checksum is wrong")
-        return b""
-    return data[4:]
 
 
 def write_members(path: Path, members: bytes) -> None:
     """Write the file of the members. Raises OSError."""
-    path.parent.mkdir(parents=True, exist_ok=True)
-    write_whole(path, [crc32(members).to_bytes(4), members])
+    write_checked(path, members)
 
 
 def _keep_members(path: Path, failed: Callable[[str], None], members: bytes) -> None:

@@ -35,7 +35,7 @@ class Machine:
         self._disks += 1
         rng = random.Random(f"disk {self._disks} of {node.name} {node.simulation.seed}")
         node.disk = node.server = node.directory = self._snapshot = None
-        node.remembered = b""
+        node.remembered = node.users = b""
         if self.storage == "rocksdb":
             from trio_dynomite.testing.slow_disk import SlowDisk  # it needs rocksdict
 

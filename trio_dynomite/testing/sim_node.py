@@ -158,6 +158,8 @@ class SimNode:
     """Its notes on that disk or server; None if it starts as from the directory of an older version."""
     remembered: bytes = b""
     """Its file of members, which matters while it has no disk but other nodes have one."""
+    users: bytes = b""
+    """Its file of users."""
     reply_gate: ReplyGate = field(factory=ReplyGate)
     """Sends replies to clients."""
     lanes: Lanes = field(factory=Lanes)
@@ -200,6 +202,8 @@ class SimNode:
             keeps=self.changed,
         )
         self.coordinator, self.front, self._read = raw.coordinator, raw.server, self.settings
+        if self.view is None:
+            self.front.shared_users.open(self.users, partial(setattr, self, "users"), uses_files=True)
         # The settings name no engine here, so they cannot tell whose data outlives a crash.
         self.coordinator.cluster.identity.durable_nodes = (
             self.settings.durable_nodes | self._listed_with_storage()

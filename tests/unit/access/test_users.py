@@ -2,9 +2,20 @@
 
 import pytest
 
+from trio_dynomite.access.entries import entries_of, history_of
+from trio_dynomite.access.file_users import Configured, FileUsers, defined
+from trio_dynomite.access.history import NEVER, Change, History, digest_of
 from trio_dynomite.access.passwords import hash_of, hashed, is_among
+from trio_dynomite.access.user import User
 from trio_dynomite.access.users import Users
+from trio_dynomite.data.stamp import TICK, pack
 from trio_dynomite.errors import CommandError
+
+
+def tell(sender: Users, hearer: Users) -> list[User]:
+    """Send all changes, and return the users that they change."""
+    entries = entries_of(sender.history, sender.in_files)
+    return hearer.merge(history_of(entries, hearer.history, hearer.in_files, NEVER))[1]
 
 
 def test_default_user_of_a_new_node_has_no_password_and_all_permissions() -> None:
@@ -73,8 +84,7 @@ def test_configured_users_are_not_replicated() -> None:
     users.configure([(b"alice", [b"on", b">a", b"+get"]), (b"default", [b"on", b">d", b"+@all"])])
     assert [user.name for user in users.everybody()] == [b"alice", b"default"]
     assert users.newcomer() is users.stranger
-    assert users.changes() == []
-    assert users.newest == 0
+    assert users.history == History()
 
 
 def test_the_later_of_two_changes_of_a_user_wins_on_every_node() -> None:
@@ -82,19 +92,17 @@ def test_the_later_of_two_changes_of_a_user_wins_on_every_node() -> None:
     here.change(b"alice", [b"on", b">a", b"+get"], 10)
     there.change(b"alice", [b"on", b"+set"], 11)
     there.change(b"bob", [b"on"], 5)
-    told_here, told_there = here.changes(), there.changes()
-    assert [user.name for user in here.merge(told_there)] == [b"alice", b"bob"]
-    assert there.merge(told_here) == []
+    assert [user.name for user in tell(there, here)] == [b"alice", b"bob"]
+    assert tell(here, there) == []
     assert [user.describe() for user in here.everybody()] == [user.describe() for user in there.everybody()]
-    assert here.newest == there.newest == 11
-    assert here.merge(there.changes()) == []
+    assert here.history.newest == there.history.newest == 11
 
 
 def test_replicated_acl_change_updates_the_user_object_of_open_sessions() -> None:
     here, there = Users(), Users()
     alice = here.change(b"alice", [b"on", b"+get", b"~*"], 1)
     there.change(b"alice", [b"on", b"+set", b"~*"], 2)
-    here.merge(there.changes())
+    tell(there, here)
     assert here.find(b"alice") is alice
     assert "set" in alice.free
     assert "get" not in alice.free
@@ -103,16 +111,16 @@ def test_replicated_acl_change_updates_the_user_object_of_open_sessions() -> Non
 def test_deleted_user_has_no_rights_and_stays_deleted() -> None:
     here, there = Users(), Users()
     alice = here.change(b"alice", [b"on", b"nopass", b"+@all"], 1)
-    there.merge(here.changes())
+    tell(here, there)
     theirs = there.find(b"alice")
     assert here.delete([b"alice", b"alice", b"nosuch"], 2) == [alice]
-    assert there.merge(here.changes()) == [theirs]
+    assert tell(here, there) == [theirs]
     for users, user in ((here, alice), (there, theirs)):
         assert user is not None
         assert users.find(b"alice") is None
         assert users.authenticate(b"alice", b"") is None
         assert not user.free - {"auth", "hello", "quit", "reset", "dyno_config:conn_deadline"}
-    assert here.merge([(b"alice", (1).to_bytes(12, "big"), [[b"on"], []])]) == []
+    assert here.merge(History({b"alice": Change(pack(1), [[b"on"], []])})) == (set(), [])
     assert here.find(b"alice") is None
 
 
@@ -122,17 +130,17 @@ def test_the_default_user_cannot_be_deleted() -> None:
     with pytest.raises(CommandError, match=r"^ERR The 'default' user cannot be removed$"):
         users.delete([b"alice", b"default"], 2)
     assert users.find(b"alice") is not None
-    users.merge([(b"default", (3).to_bytes(12, "big"), None)])
+    users.merge(History({b"default": Change(pack(3), None)}))
     assert users.default.is_all
 
 
 def test_acl_user_with_rules_of_a_newer_version_cannot_log_in_but_is_replicated() -> None:
     users = Users()
     users.change(b"alice", [b"on", b"nopass", b"+@all"], 1)
-    newer = (b"alice", (2).to_bytes(12, "big"), [[b"on", b"nopass"], [b"+@all", b"-@invented"]])
-    users.merge([newer])
+    newer = History({b"alice": Change(pack(2), [[b"on", b"nopass"], [b"+@all", b"-@invented"]])})
+    users.merge(newer)
     assert users.authenticate(b"alice", b"") is None
-    assert users.changes()[:-1] == [newer]
+    assert users.history == newer
 
 
 @pytest.mark.parametrize("name", [b"a b", b"a\0", b"a\n"])
@@ -154,10 +162,10 @@ def test_config_file_users_count_as_changed_unless_a_node_has_read_or_written_th
     users, others = Users(), Users()
     users.configure(old)
     others.configure(old)
-    users.serve_from(0)
     assert [users.are_news(file) for file in (old, new, [])] == [False, True, True]
     others.reconfigure(new, 1)
-    users.merge(others.changes())
+    others.report_edits()
+    tell(others, users)
     users.change(b"ann", [b"off"], 2)
     assert [users.are_news(file) for file in (old, new, [])] == [False, False, True]
 
@@ -167,18 +175,17 @@ def test_restoring_an_old_config_file_changes_the_users_on_all_nodes_that_share_
     file_id: bytes, is_shared: bool
 ) -> None:
     old, new = [(b"ann", [b"on"])], [(b"bob", [b"on"])]
-    writer, between, users = Users(file_id=b"one"), Users(), Users(file_id=file_id)
+    writer, between, users = [Users(file=FileUsers(id=one)) for one in (b"one", b"", file_id)]
     for one in (writer, between, users):
         one.configure(old)
-        one.serve_from(0)
     writer.delete([b"ann"], 1)
     writer.change(b"bob", [b"on"], 1)
     writer.saved(new, 2)
-    between.merge(writer.changes())
-    users.merge(between.changes())
+    tell(writer, between)
+    tell(between, users)
 
     assert not users.are_news(new)
-    assert users.are_news(old) is users.have_changed(old) is is_shared
+    assert users.are_news(old) is is_shared
     users.reconfigure(old, 3)
     assert [user.name for user in users.everybody()] == [b"ann" if is_shared else b"bob", b"default"]
 
@@ -191,17 +198,72 @@ def test_user_limit_refuses_local_users_but_not_replicated_ones() -> None:
     assert users.find(b"bob") is None
     users.change(b"ann", [b"off"], 3)
     others.change(b"bob", [b"on"], 4)
-    users.merge(others.changes())
+    tell(others, users)
     assert users.find(b"bob") is not None
 
 
+def started(
+    node: str, file: Configured, now: int, *, peer: Users | None = None, stored: bytes = b""
+) -> Users:
+    """Return the users of a node that has begun to serve."""
+    users = Users()
+    users.configure(file)
+    if stored:
+        users.recall(stored, now)
+    if peer is not None:
+        tell(peer, users)
+    users.introduce(node, now)
+    users.report_edits()
+    return users
+
+
+def accepted(users: Users) -> list[bytes]:
+    return [word for word in (b"first", b"second", b"third") if users.authenticate(b"ann", word)]
+
+
+FIRST = [(b"ann", [b"on", b">first"])]
+
+
 def test_saved_password_is_invalid_after_its_removal_from_the_config_file() -> None:
-    running, restarted = Users(), Users()
-    for users in (running, restarted):
-        users.configure([(b"ann", [b"on", b">first"])])
-    running.change(b"ann", [b">second"], 1)
-    running.saved([(b"ann", [b"on", b">second", b">first"])], 2)
+    users = started("a", FIRST, 1 * TICK)
+    users.change(b"ann", [b">second"], 2 * TICK)
+    users.saved([(b"ann", [b"on", b">second", b">first"])], 3 * TICK)
+    assert accepted(started("a", FIRST, 4 * TICK, stored=users.stored())) == [b"first"]
 
-    restarted.merge(running.changes())
 
-    assert restarted.authenticate(b"ann", b"second") is None
+@pytest.mark.parametrize("remembers", [True, False])
+def test_a_rewritten_file_undoes_no_later_change(remembers: bool) -> None:
+    writer = started("a", FIRST, 1 * TICK)
+    other = started("b", FIRST, 2 * TICK, peer=writer)
+    tell(other, writer)
+    writer.change(b"ann", [b"resetpass", b">second"], 3 * TICK)
+    writer.saved(rewritten := [(b"ann", [b"on", b">second"])], 4 * TICK)
+    writer.change(b"ann", [b"resetpass", b">third"], 5 * TICK)
+
+    stored = other.stored() if remembers else b""
+    assert accepted(started("b", rewritten, 6 * TICK, peer=writer, stored=stored)) == [b"third"]
+
+
+def test_an_edit_counts_at_a_start_whose_clock_is_behind() -> None:
+    users = started("a", FIRST, 50 * TICK)
+    users.change(b"ann", [b"resetpass", b">second"], 60 * TICK)
+    again = Users()
+    again.configure([(b"ann", [b"on", b">third"])])
+    again.recall(users.stored(), 1 * TICK)
+    assert accepted(again) == [b"third"]
+
+
+@pytest.mark.parametrize(
+    ("base", "since", "password"),
+    [(FIRST, 1, b"second"), ([], 1, b"first"), ([], 9, b"second"), (None, 1, b"second")],
+    ids=["same file", "edited for the upgrade", "after the start", "edit"],
+)
+def test_a_change_of_the_last_release_counts_unless_the_file_is_newer(
+    base: Configured | None, since: int, password: bytes
+) -> None:
+    users, definition = Users(), defined([(b"ann", [b"on", b">second"])])[b"ann"]
+    users.configure(FIRST)
+    digest = b"file" if base is None else digest_of(defined(base).get(b"ann"))
+    entries = [(b"ann", pack(since), definition), (b" bases", pack(0), [[b"ann", digest]])]
+    users.merge(history_of(entries, users.history, users.in_files, started=pack(5)))
+    assert accepted(users) == [password]

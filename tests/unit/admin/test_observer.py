@@ -205,10 +205,8 @@ def test_metrics_show_that_users_differ() -> None:
 
     simulation = started()
     assert warning() == []
-    simulation.nodes[A].settings = evolve(simulation.settings, access=Access(requirepass=hashed(b"other")))
-    simulation.crash(A)
-    simulation.restart(A)
-    simulation.run_for(2.0)
+    # As on a new node with another file.
+    simulation.nodes[A].front.users.configure(Access(requirepass=hashed(b"other")).definitions)
     assert warning() == [A, C]
 
 

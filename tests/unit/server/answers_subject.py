@@ -2,14 +2,12 @@
 
 from random import Random
 from typing import Any
-from unittest.mock import Mock
 
 import hiredis
 from attrs import define, evolve, field
 
 from tests.serving import serve_at_once
 from tests.unit.cluster.peer_subject import open_link
-from trio_dynomite.access.users import Users
 from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.cluster.liveness.presence import Liveness
 from trio_dynomite.config import Repair, Timeouts
@@ -18,8 +16,8 @@ from trio_dynomite.coordinator.coordinator import Coordinator
 from trio_dynomite.model import NodeState
 from trio_dynomite.node.raw import assemble
 from trio_dynomite.server.connection.connection import Connection
-from trio_dynomite.server.peer_users import PeerUsers
 from trio_dynomite.server.server import Server
+from trio_dynomite.server.shared_users import SharedUsers
 from trio_dynomite.testing.layouts import layout
 
 NOW_MS = 1_700_000_000_123
@@ -127,8 +125,11 @@ class Subject:
         self.coordinator.failover.replica_sets_changed()
 
 
-def without_peers(users: Users) -> PeerUsers:
-    return PeerUsers(Mock(peers={}, turn=Mock(mono_s=0.0)), lambda: users)
+class AnsweredAtOnce(SharedUsers):
+    """The peers of a subject never answer."""
+
+    def share(self, names, then=lambda failure: None) -> None:
+        then("")
 
 
 def make_subject(
@@ -156,7 +157,7 @@ def make_subject(
     raw.begin(NOW_MS, 100.0)
     server.started_ms -= 5000
     server.connections.native = None  # these tests look at the queues of the Python code
-    server.peer_users = without_peers(server.users)  # those of a subject never answer
+    server.shared_users = AnsweredAtOnce(server.connections, server.after)
     subject = Subject(server)
     serve_at_once(coordinator)
     subject.up(*coordinator.roster.peers)

@@ -1,7 +1,5 @@
 """Users and permissions as clients meet them: AUTH, HELLO AUTH, ACL, and what is refused to whom."""
 
-from collections.abc import Callable
-
 import pytest
 
 from tests.unit.server.answers_subject import NOW_MS, Client, Subject, make_subject
@@ -16,10 +14,7 @@ WRONGPASS = "WRONGPASS invalid username-password pair or user is disabled."
 
 @pytest.fixture
 def subject() -> Subject:
-    """The other nodes know of every change at once."""
-    subject = make_subject()
-    subject.server.share_users = lambda then: then()
-    return subject
+    return make_subject()
 
 
 @pytest.fixture
@@ -130,7 +125,6 @@ def test_subscriber_that_loses_permission_is_disconnected(subject: Subject, root
 
 def test_blocked_command_that_loses_permission_takes_nothing() -> None:
     subject = make_subject(hosts=("127.0.0.1",), racks=("r1",))
-    subject.server.share_users = lambda then: then()
     root = subject.client()
     make(root, "alice", "on nopass +@all ~*")
     clients = {key: subject.client() for key in ("kept", "lost")}
@@ -152,40 +146,11 @@ def test_changes_from_another_node_apply_to_the_sessions_here(subject: Subject, 
     other.coordinator.begin(NOW_MS + 1000, 101.0)
     other.client()("ACL", "SETUSER", "alice", "on", "+get", "~*")
     server = subject.server
-    after_change(server.connections, server.users.merge(other.server.users.changes()))
+    after_change(server.connections, server.users.merge(other.server.users.history)[1])
     assert client.error("SET", "k", "v").startswith("NOPERM User alice has no permissions to run the 'set'")
     other.client()("ACL", "DELUSER", "alice")
-    after_change(server.connections, server.users.merge(other.server.users.changes()))
+    after_change(server.connections, server.users.merge(other.server.users.history)[1])
     assert client.wire.closed_for == "its user was deleted"
-
-
-def test_every_change_is_sent_to_the_other_nodes(subject: Subject) -> None:
-    told: list[int] = []
-
-    def share(then: Callable[[], None]) -> None:
-        told.append(len(subject.server.users.changes()[:-1]))
-        then()
-
-    subject.server.share_users = share
-    client = subject.client()
-    client("ACL", "SETUSER", "alice", "on")
-    client.error("ACL", "SETUSER", "bob", "nonsense")
-    client("ACL", "DELUSER", "nosuch")
-    client("CONFIG", "SET", "requirepass", "x")
-    client("ACL", "DELUSER", "alice")
-    assert told == [1, 2, 2]
-
-
-def test_a_change_is_answered_when_the_others_know_it(subject: Subject, root: Client) -> None:
-    told: list[Callable[[], None]] = []
-    subject.server.share_users = told.append
-    client = subject.client()
-    assert root.raw("ACL", "SETUSER", "alice", "on", ">a") == b""
-    assert client.error("AUTH", "alice", "b") == WRONGPASS
-    assert client.raw("AUTH", "alice", "a") == b"+OK\r\n"
-    told[0]()
-    root.connection.drain()
-    assert root.wire.sent == [b"+OK\r\n"]
 
 
 def test_requirepass_is_the_default_users_password(subject: Subject, root: Client) -> None:

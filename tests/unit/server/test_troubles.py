@@ -1,5 +1,6 @@
 """Conditions that no client's error reveals become problems of `status`."""
 
+from functools import partial
 from unittest.mock import Mock
 
 import pytest
@@ -71,10 +72,22 @@ def test_a_disk_of_any_size_is_reported_before_its_reserve_stops_writes(
 
 
 @pytest.mark.usefixtures("few_slots")
-def test_users_that_no_file_has_are_a_notice_until_they_are_deleted() -> None:
-    cluster = SimCluster.started("a1 b1")
-    cluster.ask("a1", "ACL SETUSER app on >password")
-    assert [*cluster.problems("b1")] == ["users_unsaved"]
-    assert cluster.status("b1")["status"] == "ok"
-    cluster.ask("a1", "ACL DELUSER app")
-    assert cluster.problems("b1") == {}
+def test_users_that_too_few_nodes_can_store_are_not_confirmed() -> None:
+    cluster, full, written = SimCluster.started("a1 b1 c1"), {"c1"}, []
+
+    def write(name: str, users: bytes) -> None:
+        if name in full:
+            raise OSError("No space left")
+        written.append(name)
+
+    for name in cluster.nodes:
+        cluster._node(name).front.shared_users.open(b"", partial(write, name), uses_files=True)
+    assert cluster.ask_each("a1", [f"ACL SETUSER user{number}" for number in range(100)]) == ["OK"] * 100
+    assert [*cluster.problems("a1")] == ["users_unstored"]
+    full.add("b1")
+    assert "cannot store users: No space left" in cluster.ask("a1", "ACL DELUSER user0")
+    assert "user0" not in cluster.ask("c1", "ACL USERS")
+    full.clear()
+    cluster.wait(6.0)
+    assert sorted(written[-2:]) == ["b1", "c1"]
+    assert cluster.problems("a1") == {}

@@ -166,9 +166,9 @@ class InitialSync:
 
         If its connection is refused, its data in memory is lost, but not its data on disk."""
         if peer.is_open:
-            return peer.reported.fitness.may_serve and not (
-                peer.sync.synced and peer.common.has_arrived and peer.reported.has_same_ring
-            )
+            if not peer.common.has_arrived:  # even a starting peer may know of a revoked password
+                return True
+            return peer.reported.fitness.may_serve and not (peer.sync.synced and peer.reported.has_same_ring)
         is_gone = peer.is_down and peer.presence.was_refused
         return not is_gone or (peer.name in self.identity.durable_nodes and self.data_ring.ring is None)
 

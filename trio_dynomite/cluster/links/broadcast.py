@@ -167,6 +167,14 @@ class Topic:
     """Merges another node's map, or a part of it. Returns the newest timestamp in it."""
 
 
+@frozen
+class StoredTopic:
+    """A topic whose owner answers a change itself, when it has stored it."""
+
+    everything: Callable[[], Entries]
+    hear: Callable[[Peer, Entries, Reply], None]
+
+
 @define(eq=False)
 class Common:
     """Data that all nodes share: scripts, libraries and users.
@@ -177,10 +185,10 @@ class Common:
 
     broadcasts: Broadcasts
     clock: HybridClock
-    topics: dict[bytes, Topic] = field(factory=dict)
+    topics: dict[bytes, Topic | StoredTopic] = field(factory=dict)
 
     def __attrs_post_init__(self) -> None:
-        self.broadcasts.listen(Share, self._heard)
+        self.broadcasts.listen_late(Share, self._heard)
         self.broadcasts.listen_late(AllShared, self._heard_all)
 
     def send(
@@ -231,11 +239,14 @@ class Common:
         if answer is not LOST:
             peer.common.catch_up()
 
-    def _heard(self, shared: Share) -> int:
+    def _heard(self, acceptor: Acceptor, shared: Share, answer: Reply) -> None:
         topic = self.topics.get(shared.topic)
+        if isinstance(topic, StoredTopic):
+            topic.hear(acceptor.peer, shared.entries, answer)
+            return
         if topic is not None:
             self.clock.hear(topic.merge(shared.entries))
-        return 1
+        answer(1)
 
     def _heard_all(self, acceptor: Acceptor, call: AllShared, answer: Reply) -> None:
         acceptor.peer.common.arrive(self.broadcasts.neighbours.turn.mono_s)

@@ -1,7 +1,7 @@
 """ACL: manage the users of the cluster, and show refused requests.
 
-A change applies to all nodes (`Server.share_users`). The reply is sent once they have it, so the client can
-then use the change on any node. Source: https://valkey.io/commands/acl and `aclCommand` in Valkey's `acl.c`.
+A change applies to all nodes (`shared_users.py`). The reply is sent once they have stored it, so the client
+can then use it on any node. Source: https://valkey.io/commands/acl and `aclCommand` in Valkey's `acl.c`.
 """
 
 from __future__ import annotations
@@ -31,7 +31,6 @@ from trio_dynomite.protocol.replies import (
     text_of,
 )
 from trio_dynomite.server.answers.answer import Answer
-from trio_dynomite.server.deferred import reply_of
 from trio_dynomite.server.permission import after_change
 
 if TYPE_CHECKING:
@@ -61,25 +60,19 @@ def acl_cat(session: Session, args: list[bytes]) -> bytes:
 def acl_setuser(session: Session, args: list[bytes]) -> bytes | None:
     """ACL SETUSER name [rule…]: all of the rules, or none."""
     server = session.server
-    if reason := server.peer_users.why_not_change(args[2], args[3:]):
-        raise CommandError(f"ERR {reason}")
     user = server.users.change(args[2], args[3:], server.coordinator.keyspace.clock.next())
     after_change(server.connections, [user], session.connection)
-    return _shared(session, OK)
+    return server.shared_users.confirm(session.connection, [user.name], OK)
 
 
 def acl_deluser(session: Session, args: list[bytes]) -> bytes | None:
     """ACL DELUSER name [name…]: delete users, end their sessions, and reply with their number."""
     server = session.server
-    gone = server.users.delete(args[2:], server.coordinator.keyspace.clock.next(), server.peer_users.keep)
+    gone = server.users.delete(args[2:], server.coordinator.keyspace.clock.next())
     after_change(server.connections, gone, session.connection)
-    return _shared(session, integer(len(gone))) if gone else integer(0)
-
-
-def _shared(session: Session, reply: bytes) -> bytes | None:
-    """Send a change to all nodes, and `reply` when the connected ones have it."""
-    share_users = session.server.share_users
-    return reply_of(session.connection, lambda done: share_users(lambda: done(reply)))
+    if not gone:
+        return integer(0)
+    return server.shared_users.confirm(session.connection, [user.name for user in gone], integer(len(gone)))
 
 
 def acl_getuser(session: Session, args: list[bytes]) -> bytes:

@@ -15,6 +15,7 @@ from trio_dynomite.commands.scripting.script_commands import script_command
 from trio_dynomite.protocol.replies import error
 from trio_dynomite.server import lua
 from trio_dynomite.server.answers.answer import Answer
+from trio_dynomite.server.confirming import confirmed
 from trio_dynomite.server.deferred import reply_of
 
 if TYPE_CHECKING:
@@ -35,7 +36,7 @@ def function(session: Session, args: list[bytes]) -> bytes | None:
     """FUNCTION and its subcommands."""
     coordinator, level = session.server.coordinator, session.connection.write_level
     if session.state.is_at_shard_port and (reply := repeated(session.server.scripts, args)) is not None:
-        return lua.confirmed(coordinator, level, reply)
+        return confirmed(coordinator, level, reply)
     if (
         args[1].lower() in (b"list", b"dump")
         and (outdated := lua.why_outdated(session.server, session.connection)) is not None

@@ -23,7 +23,6 @@ from trio_dynomite.storage.usage import NO_EVICTION
 from trio_dynomite.topology.steps import why_incomplete
 
 if TYPE_CHECKING:
-    from trio_dynomite.access.users import Users
     from trio_dynomite.cluster.roster import Roster
     from trio_dynomite.commands.scripting.host import ScriptHost
     from trio_dynomite.config import Settings
@@ -57,10 +56,6 @@ class Checked(Protocol):
     started_ms: int
     certificate_days: Callable[[float], float]
     disk_space: Callable[[], tuple[int, int] | None]
-
-    @property
-    def users(self) -> Users:
-        """As in `Server`."""
 
 
 class Trouble(msgspec.Struct, array_like=True, frozen=True):
@@ -223,8 +218,6 @@ def _of_node(server: Checked) -> Iterator[Trouble]:
         yield Trouble("name_taken")
     if roster.settings.accepts_loss:
         yield Trouble("loss_accepted")
-    if unsaved := server.users.unsaved_changes:
-        yield Trouble("users_unsaved", figure=unsaved)
     if any([is_paused(coordinator, one) for one in coordinator.table.replica_sets]):
         yield Trouble("node_busy")
     if (ratio := server.statistics.history.failed_ratio) > FAILING_RATIO:

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
+from trio_dynomite.access.words import DEFAULT
 from trio_dynomite.commands.help import documented_help
 from trio_dynomite.commands.patterns import compile_glob, is_literal, pattern_argument
 from trio_dynomite.commands.refusals import SYNTAX, quoted
@@ -64,13 +65,12 @@ def config_set(session: Session, args: list[bytes]) -> bytes | None:
     for act in acts.values():
         act()
     server, shares = session.server, [*dict.fromkeys([SHARED[name] for name in acts if name in SHARED])]
-    for share in shares[:-1]:
+    last = None if "requirepass" in acts or not shares else shares.pop()
+    for share in shares:
         share(server, values, lambda: None)  # peers apply messages in order
-    return (
-        reply_of(session.connection, lambda done: shares[-1](server, values, lambda: done(OK)))
-        if shares
-        else OK
-    )
+    if last is not None:
+        return reply_of(session.connection, lambda done: last(server, values, lambda: done(OK)))
+    return server.shared_users.confirm(session.connection, [DEFAULT], OK) if "requirepass" in acts else OK
 
 
 def config_resetstat(session: Session, args: list[bytes]) -> bytes:
@@ -88,8 +88,6 @@ def config_rewrite(session: Session, args: list[bytes]) -> bytes | None:
     """CONFIG REWRITE: answered when the file is written."""
     if session.server.rewrite is None:
         raise CommandError("ERR The server is running without a config file")
-    if reason := session.server.peer_users.why_not_save():
-        raise CommandError(f"ERR Rewriting config file: {reason}")
     return reply_of(session.connection, session.server.rewrite)
 
 

@@ -14,7 +14,6 @@ from attrs import evolve
 
 from trio_dynomite import descriptors
 from trio_dynomite.access.passwords import hash_of
-from trio_dynomite.access.words import DEFAULT
 from trio_dynomite.commands.numeric import INT64_MAX
 from trio_dynomite.config.checks import why_not_plain
 from trio_dynomite.config.units import parse_size
@@ -182,8 +181,6 @@ def _set_log_level(server: Server, value: bytes) -> Act:
 
 def _set_password(server: Server, value: bytes) -> Act:
     rules = [b"resetpass", b"#" + hash_of(value) if value else b"nopass"]
-    if reason := server.peer_users.why_not_change(DEFAULT, rules):
-        raise ValueError(reason)
     return lambda: change_default(server.connections, rules)
 
 
@@ -224,7 +221,6 @@ _SETTERS |= {second: _SETTERS[first] for second, first in VALKEY_NAMES.items()}
 
 SHARED: Mapping[str, Callable[[Server, Mapping[str, bytes], Callable[[], None]], None]] = {
     "notify-keyspace-events": lambda server, values, then: server.notifications.share(then),
-    "requirepass": lambda server, values, then: server.share_users(then),
     **dict.fromkeys(eviction.OF_ALL_NODES, eviction.share),
 }
 """The parameters that all nodes share. Each function gets the values of one CONFIG SET, sends those that it

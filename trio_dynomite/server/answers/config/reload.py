@@ -26,10 +26,8 @@ from trio_dynomite.server.answers.config.parameters import prepare
 from trio_dynomite.server.answers.config.safety import ALWAYS, sync_setting
 from trio_dynomite.server.answers.config.safety_parameters import APPENDFSYNC, appendfsync_of, without_effect
 from trio_dynomite.server.notifications import parse_classes
-from trio_dynomite.server.permission import after_change
 
 if TYPE_CHECKING:
-    from trio_dynomite.config import Access
     from trio_dynomite.server.server import Server
 
 _ACCESS = ("access.requirepass", "access.users")
@@ -65,7 +63,7 @@ def missing_events(server: Server, settings: Settings) -> str:
 def put_in_force(server: Server, before: Settings, now: Settings) -> list[tuple[Change, str]]:
     """Apply what can change, and return all differences with the reason why each is not in effect, or ""."""
     outcomes, syncs, parameters = [], sync_setting(server.settings), parameters_of(server.settings)
-    _change_access(server, now.access)
+    server.shared_users.read(now.access.definitions, _stamp(server.coordinator.cluster))
     for change in changes(before, now):
         if change.setting in _ACCESS:
             why = ""
@@ -99,15 +97,6 @@ def _set_parameter(server: Server, parameter: Parameter, change: Change) -> str:
     except ValueError as why:
         return str(why)
     return ""
-
-
-def _change_access(server: Server, now: Access) -> None:
-    """Apply the file's users if they have changed."""
-    if server.users.have_changed(now.definitions):
-        after_change(
-            server.connections, server.users.reconfigure(now.definitions, _stamp(server.coordinator.cluster))
-        )
-        server.share_users(lambda: None)
 
 
 def _stamp(cluster: Cluster) -> int:

@@ -27,9 +27,9 @@ def edits(server: Server, settings: Settings) -> list[AnyEdit]:
 
 
 def written(server: Server, settings: Settings, then: Callable[[], None]) -> None:
-    """Let all nodes know which changes of users are in the file now, so that its next edit replaces them."""
-    server.users.saved(settings.access.definitions, server.coordinator.keyspace.clock.next())
-    server.share_users(then)
+    """Tell all nodes which users are in the file now, so that reading them is no edit."""
+    names = server.users.saved(settings.access.definitions, server.coordinator.keyspace.clock.next())
+    server.shared_users.share(names, lambda failure: then())
 
 
 def _settings(server: Server, settings: Settings) -> Iterator[Edit]:
