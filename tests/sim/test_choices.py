@@ -116,6 +116,18 @@ def test_datacenter_that_joins_takes_the_home_of_the_cluster(stated, expected):
     assert cluster.ask("a1", "RPUSH jobs one") == 1
 
 
+def test_rule_from_before_the_second_datacenter_leaves_the_other_keys_their_home():
+    cluster = SimCluster.started("x1 y1 z1", seeds="x1 y1", settings=SILENT)
+    assert "error" not in cluster.admin("x1", "/api/homes", home="none", prefix="cache:")
+
+    cluster.add("a1")
+    cluster.start("a1")
+    cluster.wait_settled()
+
+    assert cluster.homes("a1")[0] == {b"cache:": "none", "default": "dc2"}
+    assert home(cluster) == "dc2"
+
+
 def test_node_that_has_begun_alone_does_not_move_the_home():
     cluster = SimCluster.started("x1 y1 a1", settings=SILENT)
     cluster.edit("a1 x1 y1", on="a1")

@@ -56,10 +56,10 @@ class Choices:
     def choose(self) -> None:
         """Decide what is still open, since the node begins to serve."""
         self._are_primaries_open = False
-        roster, stated = self.roster, self.roster.settings.stated_home
-        is_single = len(self._datacenters) == 1 and not stated
+        roster = self.roster
+        is_single = len(self._datacenters) == 1 and not roster.settings.stated_home
         if self.home is None or (is_single and self.home[1] not in (roster.node.datacenter, NO_HOME)):
-            self._use_home((roster.turn.now_ms, stated or self._first_datacenter))
+            self._use_home((roster.turn.now_ms, self._own_choice))
         self.keep()
 
     # Primaries
@@ -90,18 +90,21 @@ class Choices:
 
     @property
     def default_home(self) -> str:
-        """The home of the keys for which the file names none; "" if they have none, or need none."""
-        settings = self.roster.settings  # those of a proxy have the choice of the nodes
-        if settings.is_proxy or settings.stated_home or len(self._datacenters) == 1:
+        """The home of the keys for which no rule names one; "" if they have none, or need none."""
+        settings = self.roster.settings
+        if len(self._datacenters) == 1:
             return ""
-        return self._first_datacenter if self.home is None else self.home[1]
+        if settings.is_proxy:  # its settings have the choice of the nodes
+            return settings.stated_home
+        return self._own_choice if self.home is None else self.home[1]
 
     @property
     def _datacenters(self) -> set[str]:
         return {node.datacenter for node in self.roster.own.ring.nodes.values()}
 
     @property
-    def _first_datacenter(self) -> str:
+    def _own_choice(self) -> str:
         """If a file lacks some datacenters, those of other nodes may begin with others. Then names decide."""
         listed = [node.datacenter for node in self.table.listed.values()]
-        return listed[0] if set(listed) == self._datacenters else min(self._datacenters)
+        first = listed[0] if set(listed) == self._datacenters else min(self._datacenters)
+        return self.roster.settings.stated_home or first

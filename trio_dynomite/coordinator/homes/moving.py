@@ -71,10 +71,15 @@ class HomeMoves:
     @property
     def of_file(self) -> Homes:
         """The rules that count while the cluster map has none."""
-        return replace(self.stated, default=self.stated.default or self.choices.default_home)
+        return self._with_default(self.stated)
+
+    def _with_default(self, homes: Homes) -> Homes:
+        return replace(homes, default=homes.default or self.choices.default_home)
 
     def _homing_of(self, cluster_map: ClusterMap) -> Homing:
-        return cluster_map.homing or Homing(self.of_file)
+        homing = cluster_map.homing or Homing(self.stated)
+        following = homing.following and self._with_default(homing.following)
+        return replace(homing, now=self._with_default(homing.now), following=following)
 
     @property
     def is_busy(self) -> bool:
