@@ -166,14 +166,14 @@ def cluster(
 
 
 @contextlib.contextmanager
-def setup(purpose: str) -> Iterator[list[Server]]:
-    """The nodes of the file that `init --for` writes."""
-    with setup_in(purpose) as (_, nodes):
+def setup(purpose: str, *overrides: str) -> Iterator[list[Server]]:
+    """The nodes of the file that `init --for` writes, with these settings as after `--set`."""
+    with setup_in(purpose, *overrides) as (_, nodes):
         yield nodes
 
 
 @contextlib.contextmanager
-def setup_in(purpose: str) -> Iterator[tuple[Path, list[Server]]]:
+def setup_in(purpose: str, *overrides: str) -> Iterator[tuple[Path, list[Server]]]:
     """The same, after their directory."""
     with tempfile.TemporaryDirectory(prefix="benchmark-") as directory, held_ports(_PORTS_OF_SETUP) as ports:
         init = [*_OURS, "init", "--for", purpose, "--port", str(ports[0])]
@@ -181,8 +181,9 @@ def setup_in(purpose: str) -> Iterator[tuple[Path, list[Server]]]:
         file = str(Path(directory, "cluster.toml"))
         with contextlib.chdir(directory):  # it has the secrets
             nodes = config.load(file, {}).nodes
+        more = [f"--set={override}" for override in overrides]
         commands = [
-            Command(name=node.name, port=node.client_port, argv=(*_OURS, file, "--node", node.name))
+            Command(name=node.name, port=node.client_port, argv=(*_OURS, file, "--node", node.name, *more))
             for node in nodes
         ]
         with _running_in(Path(directory), commands) as servers:

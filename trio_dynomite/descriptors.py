@@ -10,6 +10,7 @@ from attrs import evolve
 
 from trio_dynomite.config import Settings, kinds
 from trio_dynomite.network.hub.handshakes import WAITING_MAX
+from trio_dynomite.network.hub.sniffing import SILENT_MAX
 
 _BESIDE = 64
 """For listeners, logs, libraries, and files of a database other than tables."""
@@ -41,7 +42,7 @@ def allow_clients(settings: Settings, clients: int) -> int:
     """Raise the limit for `clients` connections and everything else. Returns how many clients fit."""
     beside = _BESIDE + _REFUSED + _STRANGERS + _EACH_PEER * len(settings.nodes) + _tables(settings)
     if any(settings.uses_tls(node.name) for node in settings.nodes):
-        beside += 2 * WAITING_MAX  # handshakes of clients and of peers
+        beside += 2 * WAITING_MAX + SILENT_MAX  # handshakes of clients and of peers
     return min(clients, allow(clients + beside) - beside)
 
 

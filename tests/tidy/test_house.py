@@ -24,13 +24,14 @@ NURSERIES = [
     "client.trio_io:TrioIO.run",
     "network.seeds.asking:Asking.run",
     "network.seeds.settings:ask_all",
+    "network.seeds.settings:calling",
     "network.supervisor:Supervisors.run",
     "node.lifecycle:run",
     "node.process:NodeProcess.run",
-    "node.proxy:Finder.find",
     "node.proxy:ProxyProcess.run",
     "node.services:unless_set",
     "node.storage_session:StorageSession.run",
+    "node.upgrading:_knock_at_all",
     "testing.sim_admin:run.pass_time",
 ]
 """Every place that starts tasks; one line a nursery."""

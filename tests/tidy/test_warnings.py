@@ -76,6 +76,9 @@ REASONS = {
         "a connection was closed by a mistake in the proxy",
         "no node answers; the proxy keeps asking",
     ],
+    "A cache may have no disk. That matters only for a new secret, whose procedure says what to do.": [
+        "the CA is not stored"
+    ],
     "It is a normal step of a change that needs a restart.": ["setting not changed"],
 }
 """Why the other warnings are no problem of `status`."""

@@ -6,6 +6,7 @@ from attrs import evolve
 from trio_dynomite import descriptors
 from trio_dynomite.config import Limits, NodeSettings, RocksDB, Settings, Storage
 from trio_dynomite.network.hub.handshakes import WAITING_MAX
+from trio_dynomite.network.hub.sniffing import SILENT_MAX
 
 NODES = tuple(
     NodeSettings(name=f"node{at}", rack=f"rack{at}", client_port=at, peer_port=at + 10, admin_port=at + 20)
@@ -80,4 +81,7 @@ def test_descriptors_are_reserved_for_tls_handshakes(allow: list[int]) -> None:
     plain = descriptors.fitted(settings()).limits.clients
     nodes = tuple(evolve(node, client_tls_port=node.client_port + 1000) for node in NODES)
 
-    assert descriptors.fitted(evolve(settings(), nodes=nodes)).limits.clients == plain - 2 * WAITING_MAX
+    assert (
+        descriptors.fitted(evolve(settings(), nodes=nodes)).limits.clients
+        == plain - 2 * WAITING_MAX - SILENT_MAX
+    )

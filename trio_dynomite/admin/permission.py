@@ -33,12 +33,15 @@ _READS = (
 def check(site: Site, request: Request, endpoint: Endpoint) -> str:
     """The name of the request's admin token; "": none. Raises RefusedError to refuse the request."""
     admin_token = _known(site, request)
+    if not endpoint.is_open and _lacks_tls(site, request):
+        raise RefusedError(400, "this port speaks TLS only: ask with https://")
     if endpoint.changes:
         _check_changes(site, request, admin_token)
-    elif not endpoint.is_open and admin_token is None and site.guards_reading:
+    elif not endpoint.is_open and admin_token is None and _guards_reading(site, request):
         raise RefusedError(401, _WRONG if "authorization" in request.headers else _READS)
     host = request.headers.get("host", "")
-    is_private = is_loopback(site.settings.host)
+    is_for_here = not endpoint.is_open and site.settings.guards_reading(is_from_here=False)
+    is_private = is_loopback(site.settings.host) or is_for_here
     if admin_token is None and (is_private or endpoint.changes) and not is_known_host(host, _names(site)):
         raise RefusedError(
             421,
@@ -61,7 +64,22 @@ def has_admin_token(site: Site, request: Request) -> bool:
 
 def may_read(site: Site, request: Request) -> bool:
     """Whether the request may read more than the open paths."""
-    return not site.guards_reading or _known(site, request) is not None
+    is_allowed = not _guards_reading(site, request) or _known(site, request) is not None
+    return is_allowed and not _lacks_tls(site, request)
+
+
+def _is_from_here(request: Request) -> bool:
+    return request.client is not None and is_loopback(request.client.host)
+
+
+def _guards_reading(site: Site, request: Request) -> bool:
+    return site.settings.guards_reading(is_from_here=_is_from_here(request))
+
+
+def _lacks_tls(site: Site, request: Request) -> bool:
+    """Whether it has crossed a network in plain text, which only health checks may."""
+    is_near = is_loopback(site.settings.host) or _is_from_here(request)
+    return not (request.scope["scheme"] == "https" or is_near or site.takes_plain_text)
 
 
 def _check_changes(site: Site, request: Request, admin_token: AdminToken | None) -> None:

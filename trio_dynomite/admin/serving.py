@@ -21,7 +21,9 @@ from hypercorn.typing import ConnectionState
 
 from trio_dynomite.admin.application import ANSWER_S, application
 from trio_dynomite.admin.site import Site
+from trio_dynomite.config.security import Use
 from trio_dynomite.logs import get_logger
+from trio_dynomite.network.hub.sniffing import HANDSHAKE
 
 if TYPE_CHECKING:
     from trio_dynomite.admin.task import AdminTask
@@ -47,8 +49,8 @@ _PLAIN = (
 log = get_logger()
 
 
-async def serve(sock: socket.socket, task: AdminTask, certificates: Certificates | None) -> None:
-    """Serve until cancelled; with TLS, where there are certificates."""
+async def serve(sock: socket.socket, task: AdminTask, tls: Use) -> None:
+    """Serve until cancelled. On a port with both protocols, `permission.py` says what plain text may ask."""
     app = ASGIWrapper(application(Site(task)))  # type: ignore[arg-type]  # Starlette's types
     config, context = _config(), WorkerContext(None)
     listener = Limited(trio.SocketListener(trio.socket.from_stdlib_socket(sock)))
@@ -57,9 +59,10 @@ async def serve(sock: socket.socket, task: AdminTask, certificates: Certificates
         try:
             with stream.scope as scope:
                 state = ConnectionState({"end": scope.cancel})
-                secure = (
-                    None if certificates is None else await listener.handshake(stream, certificates, scope)
-                )
+                secure = None
+                if tls is Use.ALWAYS or (tls is Use.BEYOND_LOOPBACK and await listener.is_tls(stream)):
+                    assert task.certificates is not None
+                    secure = await listener.handshake(stream, task.certificates, scope)
                 await TCPServer(app, config, context, state, secure or stream)  # type: ignore[arg-type]
         except Exception as error:  # Hypercorn lets some malformed requests end in one; other clients go on
             log.debug("a connection to the admin port ended in an error", exc_info=error)
@@ -150,6 +153,15 @@ class Limited(trio.abc.Listener[Stream]):
             raise
         self.streams.add(stream)
         return stream
+
+    async def is_tls(self, stream: Stream) -> bool:
+        """Wait for the first byte, and return whether it begins a handshake. Raises TooSlowError."""
+        self._unfinished[stream] = stream.scope
+        try:
+            with trio.fail_after(IDLE_S):
+                return await stream.socket.recv(1, socket.MSG_PEEK) == bytes([HANDSHAKE])
+        finally:
+            self._unfinished.pop(stream, None)
 
     async def handshake(
         self, stream: Stream, certificates: Certificates, scope: trio.CancelScope

@@ -85,7 +85,6 @@ class Site:
             log.warning("admin.wrong_token", address=address)
 
     @property
-    def guards_reading(self) -> bool:
-        """Whether reading needs an admin token."""
-        has_secret = self.observer.server.settings.peers.secret is not None
-        return self.settings.guards_reading(has_secret=has_secret)
+    def takes_plain_text(self) -> bool:
+        """Whether other machines may do without TLS."""
+        return self.observer.server.settings.tls.ports is not None

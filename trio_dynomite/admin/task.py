@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import trio
 from attrs import define, field
 
+from trio_dynomite.config.security import Use
 from trio_dynomite.logs import get_logger
 from trio_dynomite.server.listener import endpoint
 
@@ -37,7 +38,7 @@ class Port(NamedTuple):
 
     setting: str
     address: tuple[str, int]
-    has_tls: bool
+    tls: Use
 
 
 @define(eq=False)
@@ -69,7 +70,7 @@ class AdminTask:
         with sock:
             await trio.lowlevel.wait_readable(sock)
             serving = await _imported("trio_dynomite.admin.serving")
-            await serving.serve(sock, self, self.certificates if port.has_tls else None)
+            await serving.serve(sock, self, port.tls)
 
     async def _listen(self, port: Port) -> socket.socket:
         """Listen, and retry while that fails. Older configurations may name a port that is in use."""
@@ -99,10 +100,9 @@ class AdminTask:
         """Where it listens."""
         server = self.observer.server
         host, node = server.settings.admin.host, server.settings.node(server.coordinator.node.name)
-        has_tls = "admin_port" in server.settings.tls.ports
         found = [
-            Port("admin_port", (host, node.admin_port), has_tls),
-            Port("admin_tls_port", (host, node.admin_tls_port), True),
+            Port("admin_port", (host, node.admin_port), server.settings.tls_at(node, "admin_port")),
+            Port("admin_tls_port", (host, node.admin_tls_port), Use.ALWAYS),
         ]
         return [port for port in found if port.address[1]]
 

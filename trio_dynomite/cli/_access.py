@@ -17,9 +17,15 @@ if TYPE_CHECKING:
 class Access:
     """The credentials for the admin ports of one cluster, loaded on first use."""
 
-    def __init__(self, find_admin_token: Callable[[], str | None], trust: Trust | None) -> None:
-        """`trust` is None where ports speak plain text."""
-        self._find_admin_token, self._trust = find_admin_token, trust
+    def __init__(
+        self,
+        find_admin_token: Callable[[], str | None],
+        find_trust: Callable[[], Trust],
+        tls: Callable[[str], bool],
+    ) -> None:
+        self._find_admin_token, self._find_trust = find_admin_token, find_trust
+        self.has_tls = tls
+        """Whether the port at a host is asked with TLS."""
 
     @cached_property
     def admin_token(self) -> str | None:
@@ -27,20 +33,22 @@ class Access:
         return self._find_admin_token()
 
     @cached_property
-    def trusted(self) -> ssl.SSLContext | None:
-        """The TLS context; None for plain text. Raises RefusedError."""
+    def trusted(self) -> ssl.SSLContext:
+        """The TLS context. Raises RefusedError."""
         from trio_dynomite.cli import _tls
 
-        return None if self._trust is None else _tls.context(self._trust)
+        return _tls.context(self._find_trust())
 
 
 def connect(place: AdminPort, timeout_s: float, on_connected: Callable[[], None]) -> HTTPConnection:
     """Connect to a node. `on_connected` is called before a handshake. Raises OSError and RefusedError."""
     wire = HTTPConnection(place.host, place.port, timeout=timeout_s)
-    if place.access is not None and (trusted := place.access.trusted) is not None:
+    if place.access is not None and place.access.has_tls(place.host):
         from trio_dynomite.cli import _tls
 
-        wire.sock = _tls.connect((place.host, place.port), timeout_s, trusted, place.name, on_connected)
+        wire.sock = _tls.connect(
+            (place.host, place.port), timeout_s, place.access.trusted, place.name, on_connected
+        )
     else:
         wire.connect()
         on_connected()

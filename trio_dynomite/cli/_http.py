@@ -106,7 +106,7 @@ def ask(asked: Targets, path: str) -> tuple[AdminPort, Any]:
     if conflicts:
         raise ConflictError(conflicts[0])
     if any(_UNTRUSTED in why for why in failures.values()):
-        asked = asked._replace(advice="Give the file of their CA with --ca or tls.ca.", command="")
+        asked = asked._replace(advice="Give the file of their CA with --ca.", command="")
     elif has_waited and not connected.issubset(failures):
         asked = asked._replace(advice=_BUSY, command="")
     silent = f"no answer in {BUSY_S if has_waited else _TIMEOUT_S:g} s"
@@ -181,7 +181,7 @@ def _exchange(
     except TimeoutError:
         raise RefusedError("no answer in time", NO_ANSWER) from None
     except OSError as error:
-        has_tls = place.access is not None and place.access.trusted is not None
+        has_tls = place.access is not None and place.access.has_tls(place.host)
         is_refusal = has_tls and isinstance(error, ConnectionResetError)
         reason = (
             "closed the connection; it may require a client certificate: --cert" if is_refusal else why(error)

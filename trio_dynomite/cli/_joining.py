@@ -86,13 +86,13 @@ def run(options: Namespace, place: tuple[str, str], more: dict[str, Any]) -> int
 def _check_certificates(options: Namespace, new: "Settings") -> None:
     """Refuse nodes without a certificate, and warn if clients would refuse one."""
     from trio_dynomite.errors import ConfigError
-    from trio_dynomite.network.certificates import Certificates
+    from trio_dynomite.network.certificates import InFiles
 
-    for node in [node for node in new.nodes if new.uses_tls(node.name)]:
+    for node in [node for node in new.nodes if new.tls.has_files and new.uses_tls(node.name)]:
         make = _program.suggested(options, "certs", "node", node.name, "--host", node.announced)
         todo = "where the key of the CA is, and copy its two files here"
         try:
-            certificates = Certificates(new.tls.of_node(node.name))
+            certificates = InFiles(new.tls.of_node(node.name))
         except ConfigError as error:
             raise RefusedError(
                 f"{error}\nMake the certificate {todo}. Then try again.\n  {make}", MISUSE

@@ -25,8 +25,8 @@ def here(setup: Setup, path: Path) -> Iterator[str]:
     yield from _for_clients(setup, suggested(Namespace(file=str(path)), "proxy"))
 
 
-def on_machines(setup: Setup, path: Path) -> Iterator[str]:
-    """Yield the numbered steps that start one node on each host."""
+def on_machines(setup: Setup, path: Path, ca: Path | None) -> Iterator[str]:
+    """Yield the numbered steps that start one node on each host. `ca` is the file of a derived CA."""
     from trio_dynomite.config.nodes import implied_shard_port
 
     file = "" if path.name == "cluster.toml" else f" {shlex.quote(path.name)}"
@@ -56,8 +56,10 @@ def on_machines(setup: Setup, path: Path) -> Iterator[str]:
     for number, (first, *rest) in enumerate(steps, 1):
         yield from (f"{number}. {first}", *rest)
     yield f"\nThe password of clients is in {setup.password}."
-    if not setup.has_tls:
-        yield "Traffic is not encrypted. Outside a private network, use init --tls."
+    if ca is not None:
+        yield f"Clients on other machines connect with TLS, and must trust {ca}, which is public:"
+        where = f"-h {setup.hosts[0]} -p {setup.port}"
+        yield f"  redis-cli --tls --cacert {shlex.quote(str(ca))} {where} --askpass"
     if any(":" not in host and not host.replace(".", "").isdecimal() for host in setup.hosts):
         yield "A node listens at the address of its name. On its own machine, that name must"
         yield "not resolve to a loopback address, such as 127.0.1.1 in /etc/hosts."

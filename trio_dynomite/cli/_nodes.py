@@ -6,7 +6,7 @@ nodes are is only read. `trio_dynomite.config` has any other, and all where the 
 
 import os
 from argparse import Namespace
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from trio_dynomite.config import Settings
 
 ADMIN_TOKEN = "TRIO_DYNOMITE_ADMIN_TOKEN"
+_PEER_SECRET = "TRIO_DYNOMITE__PEERS__SECRET"
 _PREFIX = "TRIO_DYNOMITE_"
 _NO_SETTINGS = (ADMIN_TOKEN, "TRIO_DYNOMITE_NATIVE")
 _DEFAULT_PORT = 22222
@@ -59,46 +60,63 @@ def targets(options: Namespace) -> Targets:
     """The admin ports to ask, in this order. Raises RefusedError."""
     from trio_dynomite.cli._access import Access
 
+    find_admin_token, find_trust = partial(admin_token, options), partial(_trust, options)
     if options.at is not None:
-        typed = options.at.removeprefix("https://")
-        has_tls = typed != options.at or options.ca is not None
-        access = Access(partial(admin_token, options), _trust(options) if has_tls else None)
+        typed = parse(options.at.removeprefix("https://"))
+        is_secure = options.at.startswith("https://") or options.ca is not None or _needs_tls(options, typed)
+        access = Access(find_admin_token, find_trust, lambda host: is_secure)
         advice = "Is the node started, and is that its admin_port?"
-        return Targets([parse(typed)._replace(access=access)], advice, options)
-    trust = None
-    plain = None if options.port is not None or options.ca else _plainly(options.file, os.environ)
+        return Targets([typed._replace(access=access)], advice, options)
+    has_tls: Callable[[str], bool] = lambda host: options.ca is not None  # noqa: E731 - the file may replace it
+    plain = None if options.port is not None else _plainly(options.file, os.environ)
     if plain is None:
         from trio_dynomite.config.reaching import admin_ports
 
         found = settings(options.file, base_port=options.port)
-        ports = admin_ports(found)
-        addresses = zip(found.nodes, ports.addresses, strict=True)
-        plain = [(node.name, node.announced, port) for node, (_, port) in addresses], found.admin.host
-        trust = _trust(options, found) if ports.has_tls or options.ca else None
+        ports, use = admin_ports(found)
+        places = zip(found.nodes, ports, strict=True)
+        plain = [(node.name, node.announced, port) for node, port in places], found.admin.host
+        has_tls = has_tls if options.ca else use.is_needed_at
     nodes, listens_on = plain
     advice = "Is the cluster started?"
     if listens_on not in _EVERY and any(host not in (listens_on, _HERE, "localhost") for _, host, _ in nodes):
         advice = (
             f"Admin ports listen on {listens_on} only (admin.host): ask on a node's machine. Is it started?"
         )
-    access = Access(partial(admin_token, options), trust)
-    places = [place._replace(access=access) for place in reachable(nodes, listens_on)]
-    return Targets(places, advice, options, suggested(options))
+    access = Access(find_admin_token, find_trust, has_tls)
+    asked = [place._replace(access=access) for place in reachable(nodes, listens_on)]
+    return Targets(asked, advice, options, suggested(options))
 
 
-def _trust(options: Namespace, found: "Settings | None" = None) -> "Trust":
-    """The certificates from the options, or else from the configuration if there is one."""
+def _needs_tls(options: Namespace, place: AdminPort) -> bool:
+    """Whether the configuration, if there is one, leaves TLS on for an admin port on another machine."""
+    from trio_dynomite.config.addresses import is_loopback, is_wildcard
+
+    if is_loopback(place.host) or is_wildcard(place.host) or not os.path.exists(options.file):
+        return False
+    found = settings(options.file, base_port=options.port)
+    return found.tls.ports is None and not is_loopback(found.admin.host)
+
+
+def _trust(options: Namespace) -> "Trust":
+    """The certificates from the options, or else from the configuration, or the secret in the environment."""
     from trio_dynomite.cli._tls import Trust, can_read
     from trio_dynomite.config.reaching import shown_certificate
+    from trio_dynomite.errors import ConfigError
+    from trio_dynomite.network.issuing import of_secret, trusted
 
-    own = Trust()
-    if found is not None:
-        own = Trust(found.tls.ca, *shown_certificate(found, can_read))
-    elif os.path.exists(options.file) and options.ca is None:
+    ca, own = options.ca or "", ("", "")
+    if os.path.exists(options.file) and not (options.at and ca):
         found = settings(options.file, base_port=options.port)
-        own = Trust(found.tls.ca if os.path.exists(found.tls.ca) else "", *shown_certificate(found, can_read))
-    typed = Trust(options.ca or own.ca, options.cert or "")
-    return typed if options.cert else typed._replace(cert=own.cert, key=own.key)
+        own = shown_certificate(found, can_read)
+        is_missing = options.at and found.tls.has_files and not os.path.exists(found.tls.ca)
+        try:
+            ca = ca or ("" if is_missing else trusted(found, options.file))
+        except ConfigError as error:
+            raise RefusedError(str(error), MISUSE) from None
+    elif not ca and _PEER_SECRET in os.environ:
+        ca = of_secret(os.environb[_PEER_SECRET.encode()])
+    return Trust(ca, options.cert) if options.cert else Trust(ca, *own)
 
 
 def settings(path: str, overrides: Sequence[str] = (), base_port: int | None = None) -> "Settings":
@@ -166,8 +184,8 @@ def _plainly(path: str, environment: Mapping[str, str]) -> _Nodes | None:
         tree = tomli.loads(Path(path).read_text(encoding="utf-8-sig"))
         if "tls" in tree or tree.get("cluster", {}).get("processes", 1) != 1:
             return None
-        nodes = [_node(table) for table in tree["nodes"]]
-        return nodes, _typed(tree.get("admin", {}).get("host", _HERE), str)
+        is_here = tree.get("admin", {}).get("host", _HERE) == _HERE
+        return ([_node(table) for table in tree["nodes"]], _HERE) if is_here else None
     except (OSError, ValueError, KeyError, TypeError, AttributeError, RecursionError):
         return None
 

@@ -34,7 +34,7 @@ def add(
         )
     if has_at:
         parser.add_argument("--at", metavar="HOST:ADMIN_PORT", help="ask this node instead of those in FILE")
-        parser.add_argument("--ca", metavar="PATH", help="use TLS and trust this CA; default: tls.ca")
+        parser.add_argument("--ca", metavar="PATH", help="use TLS and trust this CA; default: the cluster's")
         parser.add_argument("--cert", metavar="PATH", help="a client certificate, with its key beside it")
         parser.add_argument(
             "--token-file",

@@ -46,7 +46,6 @@ every = "1d" # at midnight in UTC; the newest seven stay
 """
 _NO_DESTINATION = '# `status` warns until you set this:\n# destination = "s3://bucket/folder"'
 _TLS = """\
-tls = "all" # encrypt the connections between nodes
 
 [tls] # certificates are made by: trio-dynomite certs init, trio-dynomite certs node
 ports = ["client_port", "admin_port"]
@@ -101,6 +100,8 @@ def text(setup: Setup) -> str:
         parts.append(f"\n[access]\nrequirepass = {_file(setup.password)} # the password of clients\n")
     parts.append(f"\n[admin]\ntoken = {_file(setup.admin_token)} # for commands such as drain and backup\n")
     parts.append(f"\n[peers]\nsecret = {_file(setup.secret)} # nodes without it cannot join\n")
+    if setup.hosts or setup.has_tls:
+        parts.append('tls = "all" # encrypt the connections between nodes\n')
     if setup.has_tls:
         parts.append(_TLS)
     parts.append("\n# Each rack holds a full copy of the data, which its nodes share.")

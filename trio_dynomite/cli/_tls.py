@@ -19,7 +19,7 @@ class Trust(NamedTuple):
     """The certificate files of a client."""
 
     ca: str = ""
-    """A file with authorities; empty: those that the machine trusts."""
+    """A file with authorities, or its text; empty: those that the machine trusts."""
     cert: str = ""
     """To be shown to servers that want a certificate."""
     key: str = ""
@@ -28,8 +28,11 @@ class Trust(NamedTuple):
 
 def context(trust: Trust) -> ssl.SSLContext:
     """Make a client's TLS context. Raises RefusedError."""
+    from trio_dynomite.client.transport import is_pem, trusting
+
     key = trust.key or trust.cert.removesuffix(".pem") + ".key"
-    for option, path in (("--ca or tls.ca", trust.ca), ("--cert", trust.cert)):
+    ca_file = "" if is_pem(trust.ca) else trust.ca
+    for option, path in (("--ca or tls.ca", ca_file), ("--cert", trust.cert)):
         try:
             if path:
                 open(path, "rb").close()
@@ -37,12 +40,12 @@ def context(trust: Trust) -> ssl.SSLContext:
             how = "; see `trio-dynomite certs --help`" if isinstance(error, FileNotFoundError) else ""
             raise RefusedError(f"{path} ({option}): {error.strerror}{how}", MISUSE) from None
     try:
-        made = ssl.create_default_context(cafile=trust.ca or None)
+        made = trusting(trust.ca)
         if trust.cert:
             made.load_cert_chain(trust.cert, key if trust.key or can_read(key) else None)
     except (OSError, ValueError) as error:
         reason = getattr(error, "reason", None) or getattr(error, "strerror", None) or error
-        files = " and ".join(filter(None, [trust.ca, trust.cert]))
+        files = " and ".join(filter(None, [ca_file, trust.cert]))
         raise RefusedError(f"{files}: no certificates that can be used: {reason}", MISUSE) from None
     return made
 

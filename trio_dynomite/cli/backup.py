@@ -97,13 +97,15 @@ def _tls(options: Namespace) -> tuple[Mapping[str, Any], Mapping[str, int]]:
         return {}, {}
     from trio_dynomite.cli._tls import can_read
     from trio_dynomite.config.reaching import client_ports, client_tls
+    from trio_dynomite.network.issuing import trusted
 
     found = settings(options.file, base_port=options.port)
     if not client_ports(found).has_tls:
         return {}, {}
     # With seeds, the file lists only some nodes; the others are assumed to use the same port.
     ports = {node.name: node.client_tls_port for node in found.nodes}
-    return client_tls(found, can_read), defaultdict(lambda: found.nodes[0].client_tls_port, ports)
+    tls = client_tls(found, options.ca or trusted(found, options.file), can_read)
+    return tls, defaultdict(lambda: found.nodes[0].client_tls_port, ports)
 
 
 def save_all(nodes: Sequence[Document], login: Login) -> list[Saved]:

@@ -8,7 +8,7 @@ import os
 import shlex
 import time
 from argparse import ArgumentParser, Namespace
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -21,29 +21,28 @@ from trio_dynomite.cli._style import PLAIN
 from trio_dynomite.model import PROXY
 
 if TYPE_CHECKING:
-    from trio_dynomite.config import NodeSettings, Settings
+    from trio_dynomite.config import Settings
+    from trio_dynomite.network.authority import Pair
 
-SUMMARY = "make certificates for nodes and clients, and see when they expire"
+SUMMARY = "print the CA that clients must trust, or make your own certificates"
 
-SHOW, INIT, NODE, CLIENT = "show", "init", "node", "client"
+SHOW, CA, INIT, NODE, CLIENT = "show", "ca", "init", "node", "client"
 AUTHORITY_DAYS, DAYS = 3650, 365
 _DAYS_MAX = 36500
-_HERE = ("localhost", "127.0.0.1", "::1")
 
 
 def add_arguments(parser: ArgumentParser) -> None:
     """Add the command's arguments."""
-    parser.usage = "%(prog)s [init] [node [NAME ...]] [client NAME] [options]"
+    parser.usage = "%(prog)s [ca [FILE]] [init] [node [NAME ...]] [client NAME] [options]"
     codes = "Exit codes: 0 done, 1 it failed or a certificate has expired, 2 wrong usage or configuration."
-    _options.add(
-        parser, "trio-dynomite certs init && trio-dynomite certs node", codes, has_file=False, has_at=False
-    )
+    _options.add(parser, "trio-dynomite certs ca > ca.pem", codes, has_file=False, has_at=False)
     parser.add_argument(
         "what",
         nargs="?",
-        choices=(SHOW, INIT, NODE, CLIENT),
+        choices=(SHOW, CA, INIT, NODE, CLIENT),
         default=SHOW,
-        help="init makes a certificate authority (CA); node and client make certificates; default: show them",
+        help="ca prints the certificate authority (CA) that clients must trust; init makes your own CA;"
+        " node and client make certificates of that; default: show them",
     )
     parser.add_argument(
         "names",
@@ -73,6 +72,8 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def run(options: Namespace) -> int:
     """Run the command, and return the exit code."""
+    if options.what == CA:
+        return _print_ca(options)
     if options.names and options.what in (SHOW, INIT):
         raise RefusedError(f"certs {options.what} {options.names[0]}: takes no names", MISUSE)
     found = _configured(options)
@@ -85,6 +86,41 @@ def run(options: Namespace) -> int:
         _options.write_json({"made": [str(path) for path in made.files], "kept": made.kept})
     else:
         _print(made.messages)
+    return DONE
+
+
+def _print_ca(options: Namespace) -> int:
+    from trio_dynomite.cli._authority import read
+    from trio_dynomite.errors import ConfigError
+    from trio_dynomite.network import issuing
+    from trio_dynomite.network.authority import pem
+
+    if len(options.names) + (options.file is not None) > 1:
+        raise RefusedError("certs ca: takes one configuration", MISUSE)
+    options.file = options.file or next(iter(options.names), _options.FILE)
+    found = settings(options.file, base_port=options.port)
+    try:
+        if found.tls.has_files or options.folder is not None:
+            text = pem(read(Paths.of(options, found).ca)).decode()
+        else:
+            text = issuing.current(found)
+    except ConfigError as error:
+        raise RefusedError(str(error), FAILED) from None
+    if not text and found.peers.secret is not None:
+        raise RefusedError(
+            f"{options.file}: the CA is derived from peers.secret, which cannot be read", FAILED
+        )
+    if not text:
+        raise RefusedError(
+            f"{issuing.file_of(found, found.nodes[0].name)} cannot be read. Without peers.secret, a node"
+            " that other machines can reach makes its CA at its first start. Run this as its user, in its"
+            " working directory.",
+            FAILED,
+        )
+    if options.json:
+        _options.write_json({"ca": text})
+    else:
+        _options.write(text.splitlines())
     return DONE
 
 
@@ -108,19 +144,15 @@ class Paths(NamedTuple):
     @classmethod
     def of(cls, options: Namespace, found: Settings | None) -> Paths:
         """The paths from the options, the configuration, or the defaults."""
-        from trio_dynomite.config.security import Tls
+        from trio_dynomite.config.security import FILES
 
-        usual = Tls()
         if options.folder is not None:
-            ca, cert, key = [
-                os.path.join(options.folder, os.path.basename(each))
-                for each in (usual.ca, usual.cert, usual.key)
-            ]
-            return cls(Path(ca), cert, key)
-        tls = usual if found is None else found.tls
-        # A configuration without TLS has its paths as they are by default: beside the file.
-        folder = os.path.dirname(options.file or "") if tls == usual else ""
-        return cls(Path(folder, tls.ca), os.path.join(folder, tls.cert), os.path.join(folder, tls.key))
+            ca, cert, key = [os.path.join(options.folder, os.path.basename(one)) for one in FILES.values()]
+        elif found is not None and found.tls.has_files:
+            ca, cert, key = found.tls.ca, found.tls.cert, found.tls.key
+        else:
+            ca, cert, key = [os.path.join(os.path.dirname(options.file or ""), one) for one in FILES.values()]
+        return cls(Path(ca), cert, key)
 
     @property
     def ca_key(self) -> Path:
@@ -161,11 +193,12 @@ class Made(NamedTuple):
 def _init(options: Namespace, places: Paths, found: Settings | None) -> Made:
     """Make an authority. The old one stays trusted, so that nodes can change one after the other."""
     from trio_dynomite.cli import _authority as authority
+    from trio_dynomite.network.authority import new_authority
 
     _refuse_existing([places.ca, places.ca_key], options)
     old = authority.read(places.ca) if places.ca.exists() else []
     name = "trio-dynomite" if found is None else found.cluster.name
-    pair = authority.new_authority(name, options.days or AUTHORITY_DAYS)
+    pair = new_authority(name, options.days or AUTHORITY_DAYS)
     valid = [each for each in old if each.not_valid_after_utc.timestamp() > time.time()]
     authority.write(pair, places.ca, places.ca_key, valid, for_nodes=[places.ca], file=options.file)
     messages = [f"Made a CA: {places.ca}. Keep {places.ca_key} secret: it signs certificates."]
@@ -180,6 +213,7 @@ def _init(options: Namespace, places: Paths, found: Settings | None) -> Made:
 
 def _nodes(options: Namespace, places: Paths, found: Settings | None) -> Made:
     from trio_dynomite.cli import _authority as authority
+    from trio_dynomite.config.security import HERE
 
     known = {} if found is None else {node.name: node for node in found.nodes}
     if found is not None and found.cluster.seeds is None:
@@ -199,8 +233,8 @@ def _nodes(options: Namespace, places: Paths, found: Settings | None) -> Made:
     for name, pair in wanted.items():
         if name in kept:
             continue
-        own = hosts_of(known[name], found.admin.host) if found and name in known else _HERE
-        made = authority.signed(signer, name, [*own, *options.host], authority.NODE, options.days or DAYS)
+        own = found.hosts_of(name) if found and name in known else HERE
+        made = _signed(signer, name, [*own, *options.host], options, is_node=True)
         authority.write(made, *pair, for_nodes=pair, file=options.file)
         files += pair
     new = [name for name in wanted if name not in kept]
@@ -236,7 +270,7 @@ def _clients(options: Namespace, places: Paths, found: Settings | None) -> Made:
     _refuse_existing(files, options)
     signer = authority.read_authority(places.ca, places.ca_key)
     for name, pair in wanted.items():
-        made = authority.signed(signer, name, [], authority.CLIENT, options.days or DAYS)
+        made = _signed(signer, name, [], options, is_node=False)
         authority.write(made, *pair)
     cert, key = next(iter(wanted.values()))
     messages = [
@@ -250,16 +284,15 @@ def _made_for(names: list[str]) -> str:
     return f"Made {'a certificate' if len(names) == 1 else 'certificates'} for {words.names(names)}."
 
 
-def hosts_of(node: NodeSettings, admin_host: str) -> Iterator[str]:
-    """Names and addresses by which others reach a node."""
-    from trio_dynomite.config.addresses import is_loopback, is_wildcard
+def _signed(signer: Pair, name: str, hosts: Sequence[str], options: Namespace, *, is_node: bool) -> Pair:
+    """Make a certificate. Raises RefusedError."""
+    from trio_dynomite.network import authority
 
-    listens = [node.host, *([admin_host] if node.admin_port or node.admin_tls_port else [])]
-    for host in (node.announced, *listens):
-        if not is_wildcard(host):
-            yield host
-    if any(is_wildcard(host) or is_loopback(host) for host in listens):
-        yield from _HERE
+    uses = authority.NODE if is_node else authority.CLIENT
+    try:
+        return authority.signed(signer, name, hosts, uses, options.days or DAYS)
+    except ValueError as why:
+        raise RefusedError(str(why), MISUSE) from None
 
 
 def _name(name: str) -> str:
@@ -300,7 +333,7 @@ def _next(options: Namespace, found: Settings | None) -> list[str]:
         return []
     if any(found.uses_tls(node.name) for node in found.nodes):
         return [
-            "Next, start the nodes. Running nodes use new certificates within seconds:",
+            "Next, start the nodes. Those that run with certificates in files use new ones within seconds:",
             f"  {_program.suggested(options)}",
         ]
     steps, lines = [], ["[peers]", 'tls = "all"', "[tls]", 'ports = ["client_port", "admin_port"]']
@@ -326,8 +359,8 @@ def _show(options: Namespace, places: Paths) -> int:
     elif found:
         _options.write(certificates.lines(found, _options.width(), _options.style(options)))
     else:
-        empty = f"There are no certificates in {places.ca.parent}. To make some:"
-        _print([empty, f"  {_again(options, INIT)}"])
+        empty = f"There are no certificates in {places.ca.parent}, so nodes issue their own. For their CA:"
+        _print([empty, f"  {_again(options, CA)}", "To make your own:", f"  {_again(options, INIT)}"])
     return FAILED if any(each["days_left"] <= 0 for each in found) else DONE
 
 

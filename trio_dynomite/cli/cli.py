@@ -38,7 +38,7 @@ def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument("--port", metavar="N", type=int, help="if the nodes were started with --port N")
     parser.add_argument("--user", metavar="NAME", help="log in as NAME; the password is asked for")
     parser.add_argument("--askpass", action="store_true", help="ask for the password; default: REDISCLI_AUTH")
-    parser.add_argument("--ca", metavar="PATH", help="use TLS and trust this CA; default: tls.ca")
+    parser.add_argument("--ca", metavar="PATH", help="use TLS and trust this CA; default: the cluster's")
     parser.add_argument("--cert", metavar="PATH", help="a client certificate, with its key beside it")
     parser.add_argument("--json", action="store_true", help="print replies as JSON, one per line")
     parser.add_argument(
@@ -86,6 +86,7 @@ def _nodes(options: Namespace, typed: tuple[str, int] | None) -> tuple[list[tupl
             raise RefusedError(f"There is no {path} here: name a node, as in 127.0.0.1:8102", MISUSE)
         return [typed], trust if options.ca else None
     from trio_dynomite.config import load
+    from trio_dynomite.config.addresses import is_loopback
     from trio_dynomite.config.reaching import client_ports, shown_certificate
 
     try:
@@ -96,9 +97,16 @@ def _nodes(options: Namespace, typed: tuple[str, int] | None) -> tuple[list[tupl
         raise RefusedError(str(error), MISUSE) from None
     ports = client_ports(settings)
     has_tls = ports.has_tls and (typed is None or typed[1] in [port for _, port in ports.addresses])
+    if typed is not None and settings.tls.ports is None and not is_loopback(typed[0]):
+        # Also the other ports of a node, and those of nodes that have joined on its machine.
+        has_tls = has_tls or typed[0] in [node.announced for node in settings.nodes]
+    places = [typed] if typed else list(ports.addresses)
+    if not (has_tls or options.ca):
+        return places, None
+    from trio_dynomite.network.issuing import trusted
+
     own = (options.cert, "") if options.cert else shown_certificate(settings, can_read)
-    trust = Trust(options.ca or settings.tls.ca, *own)
-    return [typed] if typed else list(ports.addresses), trust if has_tls or options.ca else None
+    return places, Trust(options.ca or trusted(settings, path), *own)
 
 
 def _credentials(options: Namespace) -> tuple[bytes, ...]:

@@ -75,7 +75,9 @@ def add_arguments(parser: ArgumentParser) -> None:
         type=_destination,
         help="back up daily to s3://BUCKET/FOLDER, or to a directory that all nodes share",
     )
-    parser.add_argument("--tls", action="store_true", help="encrypt all connections; needs certificates")
+    parser.add_argument(
+        "--tls", action="store_true", help="use TLS also on this machine, with certificates from `certs`"
+    )
     parser.add_argument("--json", action="store_true", help="print JSON")
 
 
@@ -206,6 +208,7 @@ def _write_preset(options: Namespace, nodes: int, port: int) -> tuple[dict[str, 
     with path.open("x", encoding="utf-8") as file:
         file.write(_presets.text(setup))
     is_remote = _is_remote(setup.hosts)
+    ca = _write_ca(path) if setup.hosts and not setup.has_tls else None
     machines = nodes if is_remote else 1
     losses = _presets.losses(setup.purpose, nodes, machines, has_destination=bool(options.backup_to))
     cautions = [*_presets.cautions(setup.purpose, nodes), *_found_before(setup, kept)]
@@ -217,7 +220,7 @@ def _write_preset(options: Namespace, nodes: int, port: int) -> tuple[dict[str, 
         *(fill(one, WIDTH, initial_indent="  * ", subsequent_indent="    ") for one in losses),
         *(f"\n{fill(one, WIDTH, break_on_hyphens=False, break_long_words=False)}" for one in cautions),
         "",
-        *(_next_steps.on_machines if is_remote else _next_steps.here)(setup, path),
+        *(_next_steps.on_machines(setup, path, ca) if is_remote else _next_steps.here(setup, path)),
     ]
     fields = {
         "secret": str(files[0]),
@@ -226,10 +229,29 @@ def _write_preset(options: Namespace, nodes: int, port: int) -> tuple[dict[str, 
         "hosts": setup.hosts,
         "sentinels": _next_steps.sentinels(setup),
         "secrets": [*map(str, files)],
+        "ca": ca and str(ca),
         "can_lose": losses,
         "cautions": cautions,
     }
     return fields, "\n".join(lines) + "\n"
+
+
+def _write_ca(path: Path) -> Path:
+    """Write the CA for the clients of a new configuration. That of another cluster stays."""
+    from trio_dynomite.cli._nodes import settings
+    from trio_dynomite.config.security import CA_FOR_CLIENTS
+    from trio_dynomite.network.issuing import current
+
+    found = settings(str(path))
+    if found.tls.has_files:
+        return Path(found.tls.ca)
+    text, file = current(found), path.with_name(CA_FOR_CLIENTS)
+    if file.exists() and file.read_bytes() != text.encode():
+        file = path.with_name(f"{path.stem}-{CA_FOR_CLIENTS}")
+    file.write_text(text, encoding="ascii")
+    file.chmod(0o644)
+    hand_over([file], path.parent)
+    return file
 
 
 def _found_before(setup: Setup, kept: Sequence[Path]) -> Iterator[str]:
@@ -258,8 +280,8 @@ def _full_text(port: int, nodes: int, start: str, secret: str, *, has_tls: bool)
     head = _HEAD.format(nodes=many(nodes, "node"), start=start)
     sections = _all_settings(port).replace(_SECRET_COMMENTED, f"secret = {{ file = {json.dumps(secret)} }}")
     if has_tls:
-        sections = sections.replace('\ntls = "none"', '\ntls = "all"')
-        sections = sections.replace("\nports = []", '\nports = ["client_port", "admin_port"]')
+        sections = sections.replace('\n# tls = "all"', '\ntls = "all"')
+        sections = sections.replace("\n# ports = []", '\nports = ["client_port", "admin_port"]')
     return head + sections + _presets.node_tables(nodes)
 
 

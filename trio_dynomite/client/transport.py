@@ -89,10 +89,22 @@ def failure(error: OSError) -> str:
     return reason(error)
 
 
+def trusting(ca: str) -> ssl.SSLContext:
+    """Make a context that trusts the CAs in a file or in PEM text; if it is empty, those of the machine."""
+    if is_pem(ca):
+        return ssl.create_default_context(cadata=ca)
+    return ssl.create_default_context(cafile=ca or None)
+
+
+def is_pem(ca: str) -> bool:
+    """Whether it is the text of certificates, and not a path."""
+    return str(ca).lstrip().startswith("-----BEGIN ")
+
+
 @cache
 def tls_context(ca: str, cert: str, key: str, *, verify: bool) -> ssl.SSLContext:
     """The TLS settings as a context."""
-    context = ssl.create_default_context(cafile=ca or None)
+    context = trusting(ca)
     if not verify:
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     if cert:

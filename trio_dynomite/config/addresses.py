@@ -6,6 +6,7 @@ import ipaddress
 def is_loopback(host: str) -> bool:
     """Whether `host` always means this machine."""
     address = _address(host)
+    address = getattr(address, "ipv4_mapped", None) or address  # as a socket at "::" sees IPv4
     return host.lower() == "localhost" or (address is not None and address.is_loopback)
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from typing import TYPE_CHECKING, Annotated
 
 from attrs import field, frozen
@@ -11,8 +11,6 @@ from trio_dynomite.config import kinds
 from trio_dynomite.config.addresses import is_loopback
 
 if TYPE_CHECKING:
-    from trio_dynomite.config.nodes import NodeSettings
-    from trio_dynomite.config.security import Peers
     from trio_dynomite.config.sources import Problem
 
 VIEWER, OPERATOR = "viewer", "operator"
@@ -59,16 +57,23 @@ class Admin:
         """Whether the configuration explicitly allows reading without an admin token."""
         return self.open_reads or self.open_changes
 
-    def guards_reading(self, *, has_secret: bool) -> bool:
-        """Whether reading needs an admin token, given whether `peers.secret` is set."""
+    @property
+    def has_viewer(self) -> bool:
+        """Whether there is a token only for reading, which would be pointless if reading needed none."""
+        return any(each.role == VIEWER for each in self.tokens)
+
+    def guards_reading(self, *, is_from_here: bool) -> bool:
+        """Whether a reader needs an admin token, given whether it connects from loopback.
+
+        On a port that others can reach, that may be their reverse proxy. So it is trusted only if there is no
+        token at all, which leaves the operator a way to look."""
         if self.is_open:
             return False
-        has_viewer = any(each.role == VIEWER for each in self.tokens)
-        return has_viewer or (has_secret and not is_loopback(self.host))
+        return self.has_viewer or (not is_loopback(self.host) and (bool(self.known) or not is_from_here))
 
 
-def check_admin(admin: Admin, peers: Peers, nodes: Sequence[tuple[int, NodeSettings]]) -> Iterator[Problem]:
-    """Check that admin tokens are unique, and that there is one if other machines need it."""
+def check_admin(admin: Admin) -> Iterator[Problem]:
+    """Check that admin tokens are unique."""
     names: dict[str, int] = {}
     owners = {} if admin.token is None else {admin.token: "admin.token"}
     for index, each in enumerate(admin.tokens):
@@ -78,10 +83,3 @@ def check_admin(admin: Admin, peers: Peers, nodes: Sequence[tuple[int, NodeSetti
         if (owner := owners.setdefault(each.token, each.name)) != each.name:
             why = f"is the token of {owner!r} too: the log could not tell them apart"
             yield ("admin", "tokens", index, "token"), why
-    has_port = any(node.admin_port or node.admin_tls_port for _, node in nodes)
-    if has_port and not admin.known and admin.guards_reading(has_secret=peers.secret is not None):
-        yield (
-            ("admin", "token"),
-            f"missing, while other machines can reach the admin port ({admin.host}): everybody could read the"
-            " state of the cluster; give one, or say admin.open_reads = true",
-        )

@@ -16,8 +16,18 @@ from trio_dynomite.config.gossip import Gossip
 from trio_dynomite.config.homes import Homes
 from trio_dynomite.config.nodes import PORTS, NodeSettings, listening_address
 from trio_dynomite.config.rocksdb import RocksDB
+from trio_dynomite.config.security import MAKE_SECRET, NO_SECRET, NONE, Peers
 from trio_dynomite.config.servers import Memcached, Redis, check_memcached, check_redis
-from trio_dynomite.config.settings import Cluster, Consistency, Limits, Repair, Settings, Storage, Timeouts
+from trio_dynomite.config.settings import (
+    Access,
+    Cluster,
+    Consistency,
+    Limits,
+    Repair,
+    Settings,
+    Storage,
+    Timeouts,
+)
 from trio_dynomite.config.sources import Problem
 from trio_dynomite.errors import ConfigError, ConfigProblem
 from trio_dynomite.membership.seeds import DnsSeeds, HttpSeeds
@@ -228,6 +238,28 @@ def check_repair(repair: Repair, storage: Storage, nodes: Numbered = ()) -> Iter
         yield (
             ("repair", "read_chance"),
             f"{_must_be_zero(engines)}: it is about records that a node has itself",
+        )
+
+
+def why_secret(access: Access, nodes: Sequence[NodeSettings]) -> str:
+    """Return why these nodes must be able to tell peers from strangers; "" if they need not."""
+    if any([node.is_reachable for node in nodes]):
+        return "other machines can reach the nodes"
+    return "clients need a password" if access.requirepass is not None or access.users else ""
+
+
+def check_secret(peers: Peers, access: Access, cluster: Cluster, nodes: Numbered) -> Iterator[Problem]:
+    """Check that strangers cannot join a cluster that has something to protect. A single node admits none."""
+    is_alone = len(nodes) <= 1 and cluster.seeds is None
+    if peers.secret is not None or not peers.strict or is_alone or peers.tls not in (None, NONE):
+        return  # in the last case, `check_peers` misses it
+    if why := why_secret(access, [node for _, node in nodes]):
+        yield (
+            ("peers", "secret"),
+            f"missing, while {why}: any program could join, and read and change all data. Make a secret with"
+            f" (umask 077; {MAKE_SECRET} > cluster.secret), and on all machines set"
+            ' peers.secret = { file = "cluster.secret" }. If the cluster already runs without one, first set'
+            f"  {NO_SECRET}",
         )
 
 

@@ -29,5 +29,5 @@ class Gossip:
     """How long the dead and those who left are remembered."""
     datagram: kinds.Bytes = 1300
     """Bytes of a datagram."""
-    encrypt: kinds.Flag = False
-    """With `peers.secret`: hide what datagrams say. They are authenticated in any case."""
+    encrypt: kinds.Flag | None = None
+    """With `peers.secret`: hide what datagrams say; None: if nodes use TLS. They are always authenticated."""

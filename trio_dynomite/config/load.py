@@ -13,7 +13,7 @@ from trio_dynomite.config.admin import check_admin
 from trio_dynomite.config.kinds import MEMORY, Text
 from trio_dynomite.config.nodes import NodeSettings
 from trio_dynomite.config.rocksdb import RocksDB
-from trio_dynomite.config.security import Tls, check_peers, check_tls_ports
+from trio_dynomite.config.security import FILES, NONE, check_peers, check_tls_ports
 from trio_dynomite.config.settings import Access, Settings, Storage
 from trio_dynomite.config.sources import Place, Problem
 from trio_dynomite.config.structure import structure, unknown
@@ -135,9 +135,9 @@ def _resolve_seeds_file(tree: dict[str, Any], folder: Path) -> None:
 
 def _resolve_certificates(tree: dict[str, Any], folder: Path) -> None:
     """So are certificates and their keys."""
-    if _uses_tls(tree) and isinstance(table := tree.setdefault("tls", {}), dict):
-        for name in ("ca", "cert", "key"):
-            table.setdefault(name, getattr(Tls(), name))
+    if isinstance(table := tree.get("tls", {}), dict):
+        others = {name: value for name, value in table.items() if name not in FILES}
+        tree["tls"] = FILES | table if _has_certificates(tree, table, folder) else others
     for section, names in (("redis", ("tls_ca", "tls_cert", "tls_key")), ("tls", ("ca", "cert", "key"))):
         table = tree.get(section)
         if not isinstance(table, dict):
@@ -160,11 +160,23 @@ def _access_mistakes(access: Access, nodes: checks.Numbered) -> Iterable[Problem
     return list(rights.check_access(access)) or rights.check_protection(access, nodes)
 
 
-def _uses_tls(tree: dict[str, Any]) -> bool:
-    """Whether a certificate may be needed."""
-    has_port = any(name.endswith("_tls_port") for table in sources.node_tables(tree) for name in table)
-    peers = tree.get("peers")
-    return has_port or "tls" in tree or (isinstance(peers, dict) and "tls" in peers)
+def _has_certificates(tree: dict[str, Any], tls: dict[str, Any], folder: Path) -> bool:
+    """Whether the operator has made certificates. If only some files are there, the others are missed."""
+    if tls.get("client_certificates", NONE) != NONE or any(
+        tls.get(one, FILES[one]) != FILES[one] for one in FILES
+    ):
+        return True
+    own = [FILES["cert"].format(node=table.get("name")) for table in sources.node_tables(tree)]
+    return any([_may_exist(folder / name) for name in (FILES["ca"], *own)])
+
+
+def _may_exist(path: Path) -> bool:
+    """A file that cannot be reached must not pass for one that nobody has made."""
+    try:
+        path.lstat()
+    except (OSError, ValueError) as error:
+        return isinstance(error, PermissionError)
+    return True
 
 
 _CHECKS: tuple[tuple[Callable[..., Iterable[Problem]], tuple[str, ...]], ...] = (
@@ -183,8 +195,9 @@ _CHECKS: tuple[tuple[Callable[..., Iterable[Problem]], tuple[str, ...]], ...] = 
     (checks.check_gossip, ("gossip",)),
     (checks.check_nodes, ("nodes",)),
     (check_peers, ("peers", "gossip")),
+    (checks.check_secret, ("peers", "access", "cluster", "nodes")),
     (check_tls_ports, ("tls", "nodes")),
-    (check_admin, ("admin", "peers", "nodes")),
+    (check_admin, ("admin",)),
     (_access_mistakes, ("access", "nodes")),
 )
 """The checks, with the sections that each one needs."""

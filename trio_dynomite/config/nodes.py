@@ -3,7 +3,7 @@
 from attrs import frozen
 
 from trio_dynomite.config import kinds
-from trio_dynomite.config.addresses import is_wildcard
+from trio_dynomite.config.addresses import is_loopback, is_wildcard
 from trio_dynomite.config.servers import Address
 
 PORTS = (
@@ -61,6 +61,11 @@ class NodeSettings:
     def announced(self) -> str:
         """The address under which others reach this node."""
         return self.announce_host or self.host
+
+    @property
+    def is_reachable(self) -> bool:
+        """Whether other machines can reach it."""
+        return not (is_loopback(self.host) and is_loopback(self.announced))
 
     @property
     def may_be_first(self) -> bool:

@@ -15,6 +15,8 @@ from trio_dynomite.model import PROXY
 
 OWN = ("peers", "tls", "admin")
 """The sections that a proxy reads from its own file."""
+SEED = "only-seeds"
+"""The name of the one node in the settings of a proxy that has only seeds."""
 ADJUSTABLE = ("consistency", "latency", "limits", "timeouts")
 """Those of the cluster in which `--set` may change something for one proxy."""
 _WHOLE = (*ADJUSTABLE, "homes", "notifications")
@@ -64,7 +66,9 @@ def of_proxy(
         sections[name] = _section(type(getattr(file, name)), told[name])
     for name, _, key in [one.partition(".") for one in changed]:
         sections[name] = evolve(sections[name], **{key: getattr(getattr(file, name), key)})
-    sections["tls"] = evolve(file.tls.of_node(PROXY), ports=())
+    sections["peers"] = evolve(file.peers, tls=file.peer_tls)
+    # The ports that a file lists are those of nodes.
+    sections["tls"] = evolve(file.tls.of_node(PROXY), ports=None if file.tls.ports is None else ())
     settings = Settings(nodes=(own,), **sections)
     if settings.is_passthrough or settings.storage.engine == kinds.MEMCACHED:
         raise ValueError("it stores on memcached, or is a pass-through cache; connect to its nodes instead")

@@ -5,7 +5,8 @@ from typing import Any
 
 from attrs import frozen
 
-from trio_dynomite.config.security import NONE
+from trio_dynomite.config.addresses import is_loopback
+from trio_dynomite.config.security import NONE, Use
 from trio_dynomite.config.settings import Settings
 
 
@@ -18,19 +19,20 @@ class Ports:
 
 
 def client_ports(settings: Settings) -> Ports:
-    """Where Redis clients are served: with TLS if all nodes have a port for it."""
+    """Where Redis clients are served: with TLS if all nodes have a port for it, and it is of use."""
     members = settings.members
-    if all(member.client_tls_port for member in members):
+    is_here = all([is_loopback(node.announced) and not node.client_tls_port for node in settings.nodes])
+    if all(member.client_tls_port for member in members) and not (is_here and settings.tls.ports is None):
         return Ports(tuple([(member.host, member.client_tls_port) for member in members]), has_tls=True)
     return Ports(tuple([(member.host, member.client_port) for member in members]), has_tls=False)
 
 
-def admin_ports(settings: Settings) -> Ports:
+def admin_ports(settings: Settings) -> tuple[list[int], Use]:
     """Where HTTP is served, a port of each node, 0 for none: with TLS if all nodes have a port for it."""
-    nodes, has_tls = settings.nodes, "admin_port" in settings.tls.ports
+    nodes = settings.nodes
     if all(node.admin_tls_port for node in nodes):
-        return Ports(tuple([(node.announced, node.admin_tls_port) for node in nodes]), has_tls=True)
-    return Ports(tuple([(node.announced, node.admin_port) for node in nodes]), has_tls=has_tls)
+        return [node.admin_tls_port for node in nodes], Use.ALWAYS
+    return [node.admin_port for node in nodes], settings.tls_at(nodes[0], "admin_port")
 
 
 def shown_certificate(settings: Settings, can_read: Callable[[str], bool]) -> tuple[str, str]:
@@ -41,7 +43,7 @@ def shown_certificate(settings: Settings, can_read: Callable[[str], bool]) -> tu
     return next(((tls.cert, tls.key) for tls in own if can_read(tls.cert) and can_read(tls.key)), ("", ""))
 
 
-def client_tls(settings: Settings, can_read: Callable[[str], bool]) -> dict[str, Any]:
-    """The TLS settings of a client (`client.options`) for these ports."""
+def client_tls(settings: Settings, ca: str, can_read: Callable[[str], bool]) -> dict[str, Any]:
+    """The TLS settings of a client (`client.options`) for these ports, whose CA is `ca`."""
     cert, key = shown_certificate(settings, can_read)
-    return {"tls": True, "tls_ca": settings.tls.ca, "tls_cert": cert, "tls_key": key}
+    return {"tls": True, "tls_ca": ca, "tls_cert": cert, "tls_key": key}

@@ -23,7 +23,7 @@ _SINGLE = (
 _LISTED = (("access", "users", "password"), ("admin", "tokens", "token"))
 """Settings that are secrets: one of a section, and one of each table in a list."""
 ADMIN_TOKEN_FILE = "cluster.token"
-_UNKNOWN = "a secret that cannot be read"
+UNKNOWN = "a secret that cannot be read"
 """Stands for one; nothing is started with it."""
 
 
@@ -36,7 +36,7 @@ def resolve(
     problems: list[Problem] = []
     _default_admin_token(tree, folder)
     for table, key, place in _passwords(tree):
-        given, table[key] = table[key], _UNKNOWN
+        given, table[key] = table[key], UNKNOWN
         try:
             source, password = _read(given, env, folder)
         except ValueError as why:

@@ -20,7 +20,7 @@ from trio_dynomite.config.homes import Homes
 from trio_dynomite.config.nodes import PORTS, NodeSettings, implied_shard_port, listening_address
 from trio_dynomite.config.observing import Latency, Notifications
 from trio_dynomite.config.rocksdb import RocksDB
-from trio_dynomite.config.security import NONE, Peers, Tls
+from trio_dynomite.config.security import ALL, NONE, Peers, Tls, Use
 from trio_dynomite.config.sentinel import Sentinel
 from trio_dynomite.config.servers import Memcached, Redis
 from trio_dynomite.model import ENGINES, Level, Node
@@ -287,21 +287,53 @@ class Settings:
         """Bytes of the longest string."""
         if self.limits.bulk is not None:
             return self.limits.bulk
-        return _ALONE_MAX if len(self.nodes) == 1 and self.cluster.seeds is None else _REPLICATED_MAX
+        return _ALONE_MAX if self.is_alone else _REPLICATED_MAX
 
     @property
     def is_passthrough(self) -> bool:
         """Whether commands only pass through to a server, which keeps values without timestamps."""
         return self.storage.engine == kinds.REDIS and not self.redis.stamps
 
+    @property
+    def is_alone(self) -> bool:
+        """Whether the cluster is a single node, which no other can join."""
+        return len(self.nodes) == 1 and self.cluster.seeds is None
+
+    @property
+    def peer_tls(self) -> str:
+        """The `peers.tls` that is in force."""
+        has_machines = self.peers.secret is not None and any([node.is_reachable for node in self.nodes])
+        return self.peers.tls or (ALL if has_machines else NONE)
+
+    @property
+    def encrypts_gossip(self) -> bool:
+        """The `gossip.encrypt` that is in force."""
+        return self.peer_tls != NONE if self.gossip.encrypt is None else self.gossip.encrypt
+
+    def tls_at(self, node: NodeSettings, port: str) -> Use:
+        """Who needs TLS at a node's "client_port", or another of `security.PORTS`."""
+        is_reachable = not is_loopback(self.admin.host) if port == "admin_port" else node.is_reachable
+        return self.tls.use(port, is_reachable=is_reachable)
+
+    def is_reachable(self, name: str) -> bool:
+        """Whether other machines can reach any port of node `name`."""
+        node = self.node(name)
+        return node.is_reachable or (bool(node.admin_port) and not is_loopback(self.admin.host))
+
     def uses_tls(self, name: str) -> bool:
         """Whether node `name` needs a certificate."""
-        return self.serves_tls(name) or self.peers.tls != NONE
+        return self.serves_tls(name) or self.peer_tls != NONE
 
     def serves_tls(self, name: str) -> bool:
         """Whether node `name` shows it to others than its peers."""
+        node, ports = self.node(name), self.tls.ports
+        has_second = node.client_tls_port or node.memcached_tls_port or node.admin_tls_port
+        return bool(has_second or (self.is_reachable(name) if ports is None else ports))
+
+    def hosts_of(self, name: str) -> list[str]:
+        """The names and addresses for the certificate of node `name`."""
         node = self.node(name)
-        return bool(node.client_tls_port or node.memcached_tls_port or node.admin_tls_port or self.tls.ports)
+        return self.tls.hosts_with(node.announced, node.host, self.admin.host)
 
     @property
     def records_outlive_node(self) -> bool:
@@ -363,8 +395,7 @@ class Settings:
             return node.shard_port
         if node.announce_client_port is not None:
             return 0  # its address for clients is unknown
-        is_local = is_loopback(node.host) and is_loopback(node.announced)
-        if self.cluster.partitioner != kinds.SLOTS and not is_local:
+        if self.cluster.partitioner != kinds.SLOTS and node.is_reachable:
             return 0  # Dyno would move to it, but firewalls may know only `client_port`
         return self._implied_port(node.client_port)
 
@@ -376,9 +407,9 @@ class Settings:
 
     def _tls_ports(self, node: NodeSettings, client_port: int, shard_port: int) -> tuple[int, int]:
         """Where Redis clients find a node, and its shard, with TLS."""
-        if "client_port" in self.tls.ports:
-            return client_port, shard_port
         own = node.client_tls_port
+        if not own and self.tls_at(node, "client_port") is not Use.NEVER:
+            return client_port, shard_port
         return own, self._implied_port(own) if own and shard_port else 0
 
     def _member(self, node: NodeSettings, rack: list[NodeSettings]) -> Node:

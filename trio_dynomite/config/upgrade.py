@@ -7,7 +7,8 @@ from collections.abc import Collection, Iterator
 from itertools import groupby
 
 from trio_dynomite.config import kinds
-from trio_dynomite.config.checks import why_no_homes
+from trio_dynomite.config.checks import why_no_homes, why_secret
+from trio_dynomite.config.security import NONE
 from trio_dynomite.config.settings import Settings
 from trio_dynomite.model import Level
 from trio_dynomite.topology.homes import NO_HOME
@@ -38,6 +39,19 @@ def _changed(settings: Settings) -> Iterator[Line]:
         yield "redis", "append_only", '"everysec"'
     if kinds.ROCKSDB in engines:
         yield "rocksdb", "durability", '"everysec"'
+    yield from _of_security(settings)
+
+
+def _of_security(settings: Settings) -> Iterator[Line]:
+    has_secret, admin = settings.peers.secret is not None, settings.admin
+    if settings.peer_tls != NONE:
+        yield "peers", "tls", f'"{NONE}"'
+    if not has_secret and why_secret(settings.access, settings.nodes):
+        yield "peers", "strict", "false"
+    if any([settings.is_reachable(node.name) for node in settings.nodes]):
+        yield "tls", "ports", "[]"
+    if not has_secret and not admin.has_viewer and admin.guards_reading(is_from_here=False):
+        yield "admin", "open_reads", "true"
 
 
 def as_toml(lines: Collection[Line]) -> str:

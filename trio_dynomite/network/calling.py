@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import secrets
 import socket
-from collections.abc import Awaitable, Callable, Collection, Iterator, Sequence
+import ssl
+from collections.abc import Awaitable, Callable, Collection, Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 import trio
-from attrs import define, field
+from attrs import define, evolve, field
 
 from trio_dynomite.cluster.links.proof import Proof, ProofError
 from trio_dynomite.cluster.links.security import Security, why_not
@@ -24,10 +25,16 @@ if TYPE_CHECKING:
 
 Connect = Callable[[float], Awaitable[socket.socket]]
 """Takes a timeout, after which it raises TooSlowError."""
-Way = tuple[bool, bool]
-"""Whether to use TLS, and whether to prove the secret."""
 _ROUND_TRIPS = 2
 """The most that a TLS handshake takes, and that the proof takes."""
+
+
+class Way(NamedTuple):
+    """How to authenticate a connection."""
+
+    tls: ssl.SSLContext | None
+    key: bytes | None
+    """For the proof of the secret."""
 
 
 class UnprovenError(OSError):
@@ -140,7 +147,7 @@ class Caller:
         cls, hub: Hub, settings: Settings, place: tuple[str, str], tls: Certificates | None, traffic: Traffic
     ) -> Caller:
         """Make the caller of a node or proxy in this datacenter and rack."""
-        security = Security(settings=settings.peers, place=place)
+        security = Security(settings=evolve(settings.peers, tls=settings.peer_tls), place=place)
         return cls(hub, security, tls, traffic, 2 * settings.limits.peer_output, settings.timeouts.connect)
 
     async def call(
@@ -155,7 +162,8 @@ class Caller:
 
         `place` is its datacenter and rack, if that is known; `names` are those that its certificate may have,
         `others` those that it must not have (`peers.security.why_not`).
-        While a cluster changes to a secret or TLS, nodes that lack them are called without."""
+        While a cluster changes its secret or TLS, nodes that lack them are called without. Traffic with a
+        node of another CA is still encrypted."""
         *preferred, last = self._ways(place)
         for way in preferred:
             sock = await connect(self.timeout_s)
@@ -163,27 +171,26 @@ class Caller:
                 return await self._try(sock, way, names, others)
         return await self._try(await connect(self.timeout_s), last, names, others)
 
-    def _ways(self, place: tuple[str, str] | None) -> Iterator[Way]:
-        has_tls, has_secret = self.security.needs_tls(place), self.security.key is not None
-        yield has_tls, has_secret
-        if not self.security.settings.strict:
-            weaker = dict.fromkeys([(has_tls, False), (False, has_secret), (False, False)])
-            yield from [way for way in weaker if way != (has_tls, has_secret)]
+    def _ways(self, place: tuple[str, str] | None) -> list[Way]:
+        """The strongest first."""
+        contexts: list[ssl.SSLContext | None] = [None]
+        if self.security.needs_tls(place):
+            assert self.certificates is not None
+            contexts = [self.certificates.now.calls, self.certificates.now.unverified, None]
+        ways = [Way(context, key) for context in contexts for key in dict.fromkeys([self.security.key, None])]
+        return ways[:1] if self.security.settings.strict else ways
 
     async def _try(
         self, sock: socket.socket, way: Way, names: Sequence[str], others: Collection[str]
     ) -> Line:
         """Authenticate in one way. Raises UnprovenError, or ConnectionError if the connection ends."""
         channel = Channel(self.hub, sock, output_max=self.output_max, traffic=self.traffic)
-        if way == (False, False):
+        if not any(way):
             return Line(channel)
-        pipe: Channel | TlsPipe = channel
-        if way[0]:
-            assert self.certificates is not None
-            pipe = TlsPipe.calling(self.hub, channel, self.certificates.now.calls, None)
-        key = self.security.key if way[1] else None
-        proof = None if key is None else Proof(key, secrets.token_bytes(32), is_caller=True)
-        greeting = Greeting(pipe, names, others, proof)
+        pipe = channel if way.tls is None else TlsPipe.calling(self.hub, channel, way.tls, None)
+        is_verified = way.tls is not None and way.tls.verify_mode != ssl.CERT_NONE
+        proof = None if way.key is None else Proof(way.key, secrets.token_bytes(32), is_caller=True)
+        greeting = Greeting(pipe, names if is_verified else (), others, proof)
 
         def begin() -> None:
             if isinstance(pipe, TlsPipe):
@@ -195,7 +202,7 @@ class Caller:
 
         try:
             self.hub.turn(begin)
-            with trio.fail_after(self.timeout_s * _ROUND_TRIPS * sum(way)):
+            with trio.fail_after(self.timeout_s * _ROUND_TRIPS * len([*filter(None, way)])):
                 await greeting.agreed.wait()
         except BaseException:
             self.hub.turn(lambda: channel.close("the handshake took too long"))
@@ -204,4 +211,4 @@ class Caller:
             raise UnprovenError(greeting.failure)
         if greeting.ended:
             raise ConnectionError(greeting.ended)
-        return Line(pipe, pipe.certificate if isinstance(pipe, TlsPipe) else None, greeting)
+        return Line(pipe, pipe.certificate if isinstance(pipe, TlsPipe) and is_verified else None, greeting)

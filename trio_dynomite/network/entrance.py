@@ -7,6 +7,7 @@ authenticated, the limits of `links/strangers.py` apply.
 from __future__ import annotations
 
 import secrets
+from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -16,8 +17,10 @@ from trio_dynomite.cluster.cluster import Cluster
 from trio_dynomite.cluster.links.proof import MAGIC, Proof, ProofError
 from trio_dynomite.cluster.links.security import Security, why_not
 from trio_dynomite.config.addresses import host_of
+from trio_dynomite.config.security import ALL
+from trio_dynomite.model import PROXY
 from trio_dynomite.network.hub.channel import Channel
-from trio_dynomite.network.hub.handshakes import HANDSHAKE
+from trio_dynomite.network.hub.sniffing import HANDSHAKE
 from trio_dynomite.network.hub.tls import TlsPipe
 from trio_dynomite.protocol.messages import UNPROVEN, Refuse
 
@@ -34,11 +37,15 @@ class Entrance:
     security: Security
     certificates: Certificates | None
     handshakes: Handshakes
+    lacks_secret: Callable[[], bool] = lambda: False
+    """Whether the node has data to protect, and no secret by which it could tell peers from strangers. Then a
+    single node admits nobody. Others have got their password by a command, and admit no new member."""
+    is_alone: bool = False
 
     def accept(self, channel: Channel, address: str) -> None:
         """Handle a new connection."""
         caller = host_of(address)
-        if self.security.key is None and not self.security.uses_tls:
+        if self.security.key is None and not self.security.uses_tls and not self.lacks_secret():
             channel.open(self.cluster.callers.accept(channel, caller))
         else:
             visitor = Visitor(self, channel, caller)
@@ -61,12 +68,14 @@ class Visitor:
         is_plain = isinstance(self.pipe, Channel)
         if self.proof is not None:
             self._go_on(data)
+        elif entrance.is_alone and entrance.lacks_secret():
+            self._refuse("this node has no peers.secret, so it admits no other node or proxy")
         # A plain frame that begins so would have more than 300 MB.
         elif data[0] == HANDSHAKE and isinstance(self.pipe, Channel) and entrance.certificates is not None:
             self._leave()
             context = entrance.certificates.now.peers
             entrance.handshakes.begin(self.pipe, self.caller, context, self._is_secure, self._log, early=data)
-        elif is_plain and security.settings.strict and security.settings.tls == "all":
+        elif is_plain and security.settings.strict and security.scope == ALL:
             self._refuse("this node is called with TLS only (peers.tls)")
         elif data[0] == MAGIC[0] and (key := security.key) is not None:
             self.proof = Proof(key, secrets.token_bytes(32), is_caller=False)
@@ -103,16 +112,19 @@ class Visitor:
         certificate = self.pipe.certificate if isinstance(self.pipe, TlsPipe) else None
         acceptor = self.entrance.cluster.callers.accept(self.pipe, self.caller)
         acceptor.why_not = partial(self._why_not, certificate)
+        acceptor.peer_tls = self.entrance.security.scope
         self.pipe.handler = acceptor
         if data:
             acceptor.received(data)
 
     def _why_not(self, certificate: bytes | None, name: str, host: str, place: tuple[str, str]) -> str | None:
         """Why the caller cannot be the node that it claims to be; None if it can."""
+        known = self.entrance.cluster.members.table.known
+        if name not in known and host != PROXY and self.entrance.lacks_secret():
+            return "the cluster has a password, so it admits new nodes only with peers.secret"
         if certificate is None:
             return self.entrance.security.why_plain_is_refused(place)
-        others = self.entrance.cluster.members.table.known.keys() - {name}
-        return why_not(certificate, (name, host), others)
+        return why_not(certificate, (name, host), known.keys() - {name})
 
     def _refuse(self, reason: str) -> None:
         self._log(reason)

@@ -17,8 +17,10 @@ from trio_dynomite.node.carrying import carry_over
 from trio_dynomite.node.leftovers import check_leftovers
 from trio_dynomite.node.process import NodeProcess
 from trio_dynomite.node.services import FirstStart, unless_set
+from trio_dynomite.node.upgrading import check_defaults
 
 if TYPE_CHECKING:
+    from trio_dynomite.network.certificates import Certificates
     from trio_dynomite.node.reload import Reload
     from trio_dynomite.storage.servers.managed import ManagedServer
 
@@ -44,9 +46,9 @@ async def run(
     TakenError if another process has the node's ports or data."""
     stop = trio.Event() if stop is None else stop
 
-    def begin(managed: ManagedServer | None = None, before: NodeProcess | None = None) -> NodeProcess:
+    def begin(managed: ManagedServer | None = None) -> NodeProcess:
         nonlocal asks_for_share
-        node = NodeProcess(settings, name, managed, before.certificates if before else None)
+        node = NodeProcess(settings, name, managed, certificates)
         node.coordinator.moves.must_ask, asks_for_share = asks_for_share, False
         if reload is not None:
             reload.begin(node)
@@ -56,6 +58,8 @@ async def run(
     if not await until_resolved(host, stop, partial(log.warning, "waiting for this node's host", host=host)):
         return
     await ports.wait_free(settings, name, stop)
+    certificates = _certificates(settings, name)  # for all runs, since files may be half replaced later
+    await unless_set(stop, partial(check_defaults, settings, name, certificates))
     if stop.is_set():
         return
     own = settings.of_node(name)
@@ -80,14 +84,22 @@ async def run(
         await last.note_stop()
 
 
+def _certificates(settings: Settings, name: str) -> Certificates | None:
+    if not settings.uses_tls(name):
+        return None
+    from trio_dynomite.network.issuing import certificates_of  # its library takes a while to import
+
+    return certificates_of(settings, name)
+
+
 async def _live_on(
-    begin: Callable[[NodeProcess | None], NodeProcess], stop: trio.Event, status: trio.TaskStatus[None]
+    begin: Callable[[], NodeProcess], stop: trio.Event, status: trio.TaskStatus[None]
 ) -> NodeProcess | None:
     """Run the node again and again, until `stop` is set. Return the last run."""
     before: NodeProcess | None = None
     while not stop.is_set():
         began_s = trio.current_time()
-        process = begin(before)
+        process = begin()
         if before is not None:
             carry_over(before, process)
         before = process

@@ -10,7 +10,8 @@ from typing import TYPE_CHECKING
 import trio
 from attrs import define, field
 
-from trio_dynomite.config.addresses import host_of
+from trio_dynomite.config.addresses import host_of, is_loopback
+from trio_dynomite.config.security import TLS_ONLY, Use
 from trio_dynomite.errors import DynomiteError
 from trio_dynomite.logs import get_logger
 from trio_dynomite.network.hub.handshakes import Handshakes
@@ -32,9 +33,10 @@ if TYPE_CHECKING:
 
 Accept = Callable[["Channel | TlsPipe", "Channel", str], None]
 """Called with a connection, the channel below it, and the client's address."""
-_PLAIN_REDIS = error("ERR this port speaks TLS only")
+Serve = Callable[["Channel", str], None]
+_PLAIN_REDIS = error(f"ERR {TLS_ONLY}")
 _TOO_MANY = error("ERR max number of clients reached")
-_PLAIN_MEMCACHED = b"SERVER_ERROR this port speaks TLS only\r\n"
+_PLAIN_MEMCACHED = f"SERVER_ERROR {TLS_ONLY}\r\n".encode()
 
 log = get_logger()
 
@@ -59,36 +61,38 @@ class Listeners:
         """Make the listeners, without opening them."""
         server = self.server
         settings, node, store = server.settings, server.coordinator.node, server.coordinator.store
-        own, limits, instead = settings.node(node.name), settings.limits, settings.tls.ports
+        own, limits = settings.node(node.name), settings.limits
 
         def add(
-            listeners: list[Listener], ports: tuple[int, int], accept: Accept, refusal: bytes, *, is_tls: bool
+            listeners: list[Listener], setting: str, ports: tuple[int, int], accept: Accept, refusal: bytes
         ) -> None:
             """Add a listener for each of `ports`; the second one always uses TLS."""
             with_tls = partial(self._agree, accept, refusal)
-            for port, serve in zip(ports, (with_tls if is_tls else _plainly(accept), with_tls), strict=True):
+            ways: dict[Use, Serve] = {
+                Use.NEVER: _plainly(accept),
+                Use.BEYOND_LOOPBACK: partial(self._by_origin, _plainly(accept), with_tls),
+                Use.ALWAYS: with_tls,
+            }
+            for port, serve in zip(ports, (ways[settings.tls_at(own, setting)], with_tls), strict=True):
                 if port:
                     listeners.append(self._listener(port, serve))
 
         self.peers = self._listener(own.peer_port, entrance.accept)
         self.peers.output_max, self.peers.gate = 2 * limits.peer_output, store.peer_gate
         self.peers.traffic, self.peers.spool_max = server.statistics.peer_traffic, 0
-        is_tls = "client_port" in instead
         ports = own.client_port, own.client_tls_port
-        add(self.clients, ports, self._accept_client, _PLAIN_REDIS, is_tls=is_tls)
-        ports = node.shard_port, 0 if is_tls else node.shard_tls_port
-        accept_of_shard = partial(self._accept_client, of_shard=True)
-        add(self.shards, ports, accept_of_shard, _PLAIN_REDIS, is_tls=is_tls)
+        add(self.clients, "client_port", ports, self._accept_client, _PLAIN_REDIS)
+        ports = node.shard_port, node.shard_tls_port if own.client_tls_port else 0
+        add(self.shards, "client_port", ports, partial(self._accept_client, of_shard=True), _PLAIN_REDIS)
         if self.shards:
             server.coordinator.own.flags |= Ability.SHARDS
-        is_tls = "sentinel_port" in instead
-        add(self.clients, (own.sentinel_port, 0), self._accept_sentinel, _PLAIN_REDIS, is_tls=is_tls)
+        add(self.clients, "sentinel_port", (own.sentinel_port, 0), self._accept_sentinel, _PLAIN_REDIS)
         if own.memcached_port or own.memcached_tls_port:
             from trio_dynomite.server.memcached.service import Memcached
 
             self.memcached = Memcached(server, limits.item_size)
-            ports, is_tls = (own.memcached_port, own.memcached_tls_port), "memcached_port" in instead
-            add(self.clients, ports, self._accept_memcached, _PLAIN_MEMCACHED, is_tls=is_tls)
+            ports = own.memcached_port, own.memcached_tls_port
+            add(self.clients, "memcached_port", ports, self._accept_memcached, _PLAIN_MEMCACHED)
 
     def make_for_proxy(self, path: str) -> None:
         """The same for a proxy, which has a port for clients, a Unix socket at `path`, or both."""
@@ -98,7 +102,7 @@ class Listeners:
         if path:
             self.clients.append(self._listener(0, serve, path))
 
-    def _listener(self, port: int, serve: Callable[[Channel, str], None], path: str = "") -> Listener:
+    def _listener(self, port: int, serve: Serve, path: str = "") -> Listener:
         server, limits = self.server, self.server.settings.limits
         host, gate = server.settings.node(server.coordinator.node.name).host, server.coordinator.store.gate
         listener = Listener(self.hub, host, port, serve, limits.client_output, gate, path=path)
@@ -135,6 +139,13 @@ class Listeners:
     def _count_no_room(self) -> None:
         self.server.statistics.failed_accepts += 1
 
+    def _by_origin(self, plainly: Serve, with_tls: Serve, channel: Channel, address: str) -> None:
+        """Demand TLS from other machines. A client on this one has the choice."""
+        if is_loopback(host_of(address)):
+            self.handshakes.sniff(channel, lambda is_tls: (with_tls if is_tls else plainly)(channel, address))
+        else:
+            with_tls(channel, address)
+
     def _agree(self, accept: Accept, refusal: bytes, channel: Channel, address: str) -> None:
         """Start the TLS handshake with a client. It is served afterwards."""
         assert self.certificates is not None
@@ -170,5 +181,5 @@ class Listeners:
         self.memcached.refuse_if_too_many(connection)
 
 
-def _plainly(accept: Accept) -> Callable[[Channel, str], None]:
+def _plainly(accept: Accept) -> Serve:
     return lambda channel, address: accept(channel, channel, address)

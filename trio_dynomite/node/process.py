@@ -42,7 +42,7 @@ from trio_dynomite.errors import (
 from trio_dynomite.logs import get_logger
 from trio_dynomite.model import NodeState
 from trio_dynomite.network.calling import Caller
-from trio_dynomite.network.certificates import Certificates
+from trio_dynomite.network.certificates import Certificates, InFiles
 from trio_dynomite.network.entrance import Entrance
 from trio_dynomite.network.gossip import GossipTask
 from trio_dynomite.network.hub.alarm import Alarm
@@ -95,7 +95,7 @@ class NodeProcess:
     managed: ManagedServer | None = None
     """The node's own storage server, if it has one. It outlives a session with it."""
     certificates: Certificates | None = None
-    """Where TLS is used. Those of an earlier run stay, since the files may be half replaced."""
+    """Needed where TLS is used."""
     raw: RawNode = field(init=False)
     coordinator: Coordinator = field(init=False)
     hub: Hub = field(init=False)
@@ -210,8 +210,9 @@ class NodeProcess:
     def _make_connections(self) -> None:
         """Make the listeners, and the caller of other nodes."""
         settings, server = self.settings, self.server
-        if settings.uses_tls(self.name):
-            self.certificates = certificates = self.certificates or Certificates(settings.tls)
+        if (certificates := self.certificates) is not None:
+            certificates.share(self.coordinator.common)
+        if isinstance(certificates, InFiles):
             server.certificate_days = certificates.days_left
             server.troubles.reasons["certificates_unused"] = lambda: certificates.failure
             if settings.serves_tls(self.name):
@@ -227,12 +228,21 @@ class NodeProcess:
         )
         # Strangers at the ports of clients take no places from peers.
         self.peer_handshakes = Handshakes(self.hub)
-        self.listeners.make(Entrance(cluster, self.caller.security, self.certificates, self.peer_handshakes))
+        security, handshakes = self.caller.security, self.peer_handshakes
+        self.listeners.make(
+            Entrance(cluster, security, certificates, handshakes, self._lacks_secret, settings.is_alone)
+        )
+
+    def _lacks_secret(self) -> bool:
+        """As in `Entrance`. A command may have set the password."""
+        peers, node = self.settings.peers, self.settings.node(self.name)
+        return peers.secret is None and peers.strict and (node.is_reachable or not self.server.users.is_open)
 
     def _make_gossip(self) -> None:
         own, peers = self.settings.node(self.name), self.settings.peers
-        encrypts = self.settings.gossip.encrypt
-        seal = None if peers.secret is None else Seal(peers.secret, encrypts, peers.strict)
+        is_closed = self.settings.is_alone and self._lacks_secret()
+        secret = secrets.token_bytes() if is_closed else peers.secret  # then one that nobody knows
+        seal = None if secret is None else Seal(secret, self.settings.encrypts_gossip, peers.strict)
         aside = partial(self.coordinator.turn.aside, "gossip")
         busy = self.coordinator.roster.busy
         self.gossip = GossipTask(self.raw.gossip, self.hub, own.host, own.peer_port, aside, seal, busy)

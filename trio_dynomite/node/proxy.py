@@ -19,24 +19,23 @@ from trio_dynomite import __version__, descriptors
 from trio_dynomite.admin.draining import finish_requests
 from trio_dynomite.admin.observer import Observer
 from trio_dynomite.admin.task import AdminTask
-from trio_dynomite.cluster.map.seeds import Address, address_of
 from trio_dynomite.cluster.proxy import TOO_OLD, ProxyCluster
 from trio_dynomite.config import Settings
-from trio_dynomite.config.proxy import of_proxy, own_table, place_of
-from trio_dynomite.config.security import NONE
+from trio_dynomite.config.addresses import is_loopback
+from trio_dynomite.config.proxy import SEED, of_proxy, own_table, place_of
+from trio_dynomite.config.security import NONE, PLAIN_PEERS
 from trio_dynomite.errors import ConfigError, ConfigProblem
 from trio_dynomite.logs import get_logger
-from trio_dynomite.membership.seeds import addresses, joined
+from trio_dynomite.membership.seeds import joined
 from trio_dynomite.model import PROXY, NodeState
 from trio_dynomite.network.calling import Caller
 from trio_dynomite.network.certificates import Certificates
 from trio_dynomite.network.hub.alarm import Alarm
-from trio_dynomite.network.hub.channel import Traffic
 from trio_dynomite.network.hub.clock import both_clocks
 from trio_dynomite.network.hub.handshakes import Handshakes
 from trio_dynomite.network.hub.hub import Hub
-from trio_dynomite.network.seeds.settings import RefusalError, ask_all
-from trio_dynomite.network.seeds.sources import SeedsError, Source
+from trio_dynomite.network.issuing import proxy_certificates
+from trio_dynomite.network.seeds.settings import RefusalError, addresses_in, ask_all, calling
 from trio_dynomite.network.supervisor import Supervisors
 from trio_dynomite.node import allocator, collector
 from trio_dynomite.node.events import log_event
@@ -73,7 +72,8 @@ async def run(
     file: Settings, name: str, *, wish: Wish, stop: trio.Event, task_status: trio.TaskStatus[None]
 ) -> None:
     """Serve until `stop` is set. Raises ConfigError if the cluster cannot take this proxy."""
-    certificates = None if file.peers.tls == NONE else Certificates(file.tls.of_node(PROXY))
+    has_admin_tls = wish.admin_port and file.tls.ports is None and not is_loopback(file.admin.host)
+    certificates = proxy_certificates(file) if has_admin_tls or file.peer_tls != NONE else None
     finder = Finder(file, wish, certificates)
     await unless_set(stop, finder.find)
     if (told := finder.found) is None:
@@ -124,22 +124,17 @@ class Finder:
 
     async def find(self) -> None:
         """Wait for the first answer. Raises ConfigError if all nodes that run refuse."""
-        hub = Hub(lambda: None, lambda: None)
-        try:
-            async with trio.open_nursery() as nursery:
-                await nursery.start(hub.run)
-                caller = Caller.of(hub, self.file, ("", ""), self.certificates, Traffic())
-                while not (refusals := await self.ask(caller)) and self.found is None:
-                    await trio.sleep(_AGAIN_S)
-                nursery.cancel_scope.cancel()
-        finally:
-            hub.close()
+        async with calling(self.file, self.certificates) as caller:
+            while not (refusals := await self.ask(caller)) and self.found is None:
+                await trio.sleep(_AGAIN_S)
+        if refusals and self.file.peers.tls is None and self.file.peer_tls != NONE:
+            refusals["peers.tls"] = f"proxies use TLS by default. If the nodes do not, set  {PLAIN_PEERS}"
         if refusals:
             raise _refusal(refusals)
 
     async def ask(self, caller: Caller) -> dict[str, Exception | str]:
         """Set `found`, or log why no node has answered. Return the refusals."""
-        answer = await ask_all(caller, await self._addresses(), self.wish.datacenter or "")
+        answer = await ask_all(caller, await addresses_in(self.file, but=SEED), self.wish.datacenter or "")
         if isinstance(answer, ClusterSettings):
             self.found, self._logged = answer, ""
             return {}
@@ -150,15 +145,6 @@ class Finder:
             "; ".join([f"{who}: {getattr(why, 'strerror', '') or why}" for who, why in failures.items()])
         )
         return {}
-
-    async def _addresses(self) -> set[Address]:
-        found = set(map(address_of, self.file.members if self.wish.has_file else ()))
-        if self.file.cluster.seeds is not None:
-            try:
-                found.update(addresses(await Source(self.file.cluster.seeds).read()))
-            except SeedsError as why:
-                log.debug("the seeds cannot be read", reason=str(why))
-        return found
 
     def _log(self, reasons: str) -> None:
         if (reasons := reasons or "the list of seeds is empty, or cannot be read") != self._logged:
@@ -217,8 +203,11 @@ class ProxyProcess:
     async def _start_services(self, on_ready: Callable[[], None]) -> None:
         raw, services, certificates = self.raw, self.services, self.finder.certificates
         await services.start("hub", self.hub.run)
-        services.start_soon("admin", AdminTask(Observer(raw.server, self.hub.turn), _no_drain).run)
+        services.start_soon(
+            "admin", AdminTask(Observer(raw.server, self.hub.turn), _no_drain, certificates).run
+        )
         if certificates is not None:
+            certificates.share(raw.coordinator.common)
             services.start_soon("certificates", certificates.run)
         await services.start("ticker", self._ticker)
         await services.start(

@@ -362,6 +362,8 @@ class Knock(Message):
     kind = Kind.KNOCK
 
     name: str = ""
+    peer_tls: str = ""
+    """The sender's `peers.tls`. An answer has it only if the question did, and never before 0.6.0."""
 
 
 # Replication
@@ -700,6 +702,7 @@ _ANSWERS = _by_kind(
     Results,
     Goodbye,
     Tunnelled,
+    Knock,
 )
 _EFFECTS, _RELAY, _ACK = int(Kind.EFFECTS), int(Kind.RELAY), int(Kind.ACK)
 

@@ -7,6 +7,7 @@ storage, so that the next run notices if that has lost data. With snapshots, it 
 
 from __future__ import annotations
 
+import os
 from contextlib import suppress
 from pathlib import Path
 
@@ -14,6 +15,8 @@ from trio_dynomite.storage.files import write_whole
 from trio_dynomite.storage.start import BEHIND, WRITTEN, LastRun
 
 LAST_RUN = "last-run"
+_SINCE_DEFAULT_TLS = "since-0.6"
+"""An empty file beside the note. Earlier versions could not read a note with more in it."""
 _BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
 
 
@@ -37,10 +40,16 @@ def read_last_run(folder: Path) -> LastRun | None:
         return LastRun("", BEHIND)
 
 
+def is_before_default_tls(folder: Path) -> bool:
+    """Whether only versions before 0.6.0 have used a node's directory."""
+    return os.path.exists(folder / LAST_RUN) and not os.path.exists(folder / _SINCE_DEFAULT_TLS)
+
+
 def write_last_run(folder: Path, engine: str, state: str, place: str = "", write_counter: int = 0) -> None:
     """Write the note. Raises OSError."""
     boot = boot_id() if state == WRITTEN else ""
     text = f"{engine} {state} {boot}\n{place}\n{write_counter or ''}"
+    (folder / _SINCE_DEFAULT_TLS).touch()
     write_whole(folder / LAST_RUN, [text.strip().encode() + b"\n"])
 
 

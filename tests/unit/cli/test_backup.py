@@ -37,7 +37,10 @@ def test_backup_prints_the_location_of_each_nodes_backup(
     made.with_name("20261123T160844.123Z").mkdir()
     with serving({"/api/cluster": document(*NODES)}) as admin:
         file = tmp_path / "cluster.toml"
-        file.write_text('[access]\nrequirepass = "secret"\n' + toml(admin.port, 201, 202), encoding="utf-8")
+        file.write_text(
+            'peers.secret = "sixteen letters!"\naccess.requirepass = "secret"\n' + toml(admin.port, 201, 202),
+            encoding="utf-8",
+        )
         code, output, _ = typed("backup", str(file))
         assert code == 1, "one is down"
         assert [line.split("\t") for line in output.splitlines()[1:]] == [

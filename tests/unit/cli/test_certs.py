@@ -16,7 +16,7 @@ from tests.unit.cli.running import Typed
 from trio_dynomite.cli import _authority
 from trio_dynomite.cluster.links.security import why_not
 from trio_dynomite.config import Settings, load
-from trio_dynomite.network import certificates
+from trio_dynomite.network import authority, certificates, issuing
 
 PEERS = "[peers]\ntls = 'all'\nsecret = 'sixteen letters or more'"
 
@@ -32,7 +32,8 @@ def configured(text: str = "") -> Settings:
         f"[[nodes]]\nname = 'n{at}'\nrack = 'r{at}'\nhost = '{host}'\nclient_port = 1\npeer_port = 2\n{more}"
         for at, (host, more) in enumerate([("127.0.0.1", "admin_port = 3\n"), ("10.0.0.5", "")])
     )
-    Path("cluster.toml").write_text(f"{text}\n[access]\nrequirepass = 'x'\n{nodes}")
+    peers = "" if "[peers]" in text else f"{PEERS}\n"
+    Path("cluster.toml").write_text(f"{peers}{text}\n[access]\nrequirepass = 'x'\n{nodes}")
     return load("cluster.toml", {})
 
 
@@ -59,7 +60,6 @@ def test_certs_node_makes_certificates_that_pass_the_peer_handshake(typed: Typed
     code, told, _ = typed("certs", "node")
     assert code == 0
     assert "Made certificates for n0 and n1" in told
-    assert "ports = [" in told  # the configuration has no TLS yet
 
     settings = configured(PEERS)
     here, there = [certificates.read(settings.of_node(name).tls) for name in ("n0", "n1")]
@@ -67,6 +67,25 @@ def test_certs_node_makes_certificates_that_pass_the_peer_handshake(typed: Typed
     assert why_not(shown, ["n1"]) is None
     assert why_not(shown, ["10.0.0.5"]) is None
     assert why_not(shown, ["n0", "127.0.0.2"]) is not None
+
+
+def test_certs_ca_prints_what_clients_must_trust(typed: Typed) -> None:
+    settings = configured()
+    code, derived, _ = typed("certs", "ca", "cluster.toml")
+    assert (code, derived) == (0, json.loads(typed("certs", "ca", "--json")[1])["ca"])
+    server = issuing.certificates_of(settings, "n1").now.clients
+    assert shaken(server, ssl.create_default_context(cadata=derived), "10.0.0.5")
+    typed("certs", "init")
+    assert typed("certs", "ca")[1] == Path("certs/ca.pem").read_text()
+
+
+def test_certs_ca_prints_no_ca_of_a_secret_that_it_cannot_read(typed: Typed) -> None:
+    configured()
+    file = Path("cluster.toml")
+    file.write_text(file.read_text().replace("'sixteen letters or more'", "{ file = 'gone' }"))
+    code, output, errors = typed("certs", "ca")
+    assert (code, output) == (1, "")
+    assert "peers.secret, which cannot be read" in errors
 
 
 def test_certs_client_makes_a_certificate_for_mutual_tls(typed: Typed) -> None:
@@ -108,9 +127,10 @@ def test_certs_replaces_files_only_with_renew(typed: Typed) -> None:
 
 
 def test_nodes_trust_each_other_while_the_authority_is_replaced(typed: Typed) -> None:
-    settings = configured(PEERS)
+    configured()
     for words in (["init"], ["node"], ["init", "--renew"], ["node", "n0", "--renew"]):
         assert typed("certs", *words)[0] == 0
+    settings = configured()
     new, old = [certificates.read(settings.of_node(name).tls) for name in ("n0", "n1")]
     assert shaken(new.peers, old.calls, "n0")
     assert shaken(old.peers, new.calls, "n1")
@@ -171,7 +191,7 @@ def test_certs_writes_to_the_paths_of_the_configuration(typed: Typed, tmp_path: 
 
 
 def test_settings_that_certs_node_suggests_are_a_valid_configuration(typed: Typed) -> None:
-    configured()
+    Path("cluster.toml").write_text("[[nodes]]\nname = 'a'\nrack = 'r'\nclient_port = 1\npeer_port = 2\n")
     typed("certs", "init")
     command, *lines = [line for line in typed("certs", "node")[1].splitlines() if line.startswith(" ")]
     subprocess.run(["sh", "-c", command], check=True)
@@ -197,8 +217,8 @@ def test_certs_refuses_to_sign_with_an_expired_authority(
     typed: Typed, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with monkeypatch.context() as past:
-        past.setattr(_authority, "_EARLIER", timedelta(days=9))
-        _authority.write(_authority.new_authority("old", -1), Path("certs/ca.pem"), Path("certs/ca.key"))
+        past.setattr(authority, "_EARLIER", timedelta(days=9))
+        _authority.write(authority.new_authority("old", -1), Path("certs/ca.pem"), Path("certs/ca.key"))
     code, _, errors = typed("certs", "client", "shop")
     assert (code, "has expired" in errors) == (1, True)
 

@@ -13,6 +13,8 @@ from trio_dynomite.cli._style import PLAIN
 FILE = """
 [cluster]
 seeds = { http = "http://user:hush1@seeds/x" }
+[peers]
+secret = "hush7, and long enough"
 [limits]
 clients = 500
 max_memory = "1536mb"

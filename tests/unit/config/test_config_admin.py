@@ -21,29 +21,31 @@ def file(tmp_path: Path) -> File:
 
 
 @pytest.mark.parametrize(
-    ("text", "guarded"),
+    ("text", "here", "elsewhere"),
     [
-        ("", False),
-        (SECRET, False),
-        (EVERYWHERE, False),  # as it was before there were secrets
-        (VIEWER, True),
-        (OPERATOR, False),
-        ("[admin]\nopen_reads = true\n" + VIEWER, False),
-        (SECRET + EVERYWHERE + "token = 'x'\n", True),
-        (SECRET + EVERYWHERE + OPERATOR, True),
-        (SECRET + EVERYWHERE + "open_reads = true\n", False),
-        (SECRET + EVERYWHERE + "open_changes = true\n", False),
+        ("", False, False),
+        (OPERATOR, False, False),
+        (VIEWER, True, True),
+        ("[admin]\nopen_reads = true\n" + VIEWER, False, False),
+        (EVERYWHERE, False, True),
+        (SECRET + EVERYWHERE, False, True),
+        (EVERYWHERE + "token = 'x'\n", True, True),
+        (EVERYWHERE + OPERATOR, True, True),
+        (EVERYWHERE + "open_reads = true\n", False, False),
+        (EVERYWHERE + "open_changes = true\n", False, False),
     ],
 )
-def test_the_settings_decide_whether_reading_needs_a_token(file: File, text: str, guarded: bool) -> None:
-    settings = file.load(text + node("a"))
-    assert settings.admin.guards_reading(has_secret=settings.peers.secret is not None) is guarded
+def test_the_settings_decide_who_needs_a_token_to_read(
+    file: File, text: str, here: bool, elsewhere: bool
+) -> None:
+    admin = file.load(text + node("a")).admin
+    assert admin.guards_reading(is_from_here=True) is here
+    assert admin.guards_reading(is_from_here=False) is elsewhere
 
 
 @pytest.mark.parametrize(
     ("text", "why"),
     [
-        (SECRET + EVERYWHERE, "admin.token: missing, while other machines can reach the admin port"),
         (VIEWER + VIEWER, "'grafana' is the name of tokens[0] too"),
         (
             VIEWER + OPERATOR.replace("touch, but", "look, but"),

@@ -47,7 +47,7 @@ def test_given_ports_are_kept_and_taken_ones_skipped(tmp_path: Path) -> None:
 def test_default_ports_start_at_the_base_port_on_each_host(tmp_path: Path) -> None:
     path = write(tmp_path, 7000, 'host = "10.0.0.1"', 'host = "10.0.0.2"', 'host = "10.0.0.1"')
 
-    settings = load(path, {}, ["access.allow_unprotected=true"])
+    settings = load(path, {}, ["access.allow_unprotected=true", "peers.secret=sixteen letters!"])
 
     assert [node.client_port for node in settings.nodes] == [7000, 7000, 7010]
 

@@ -46,6 +46,6 @@ def test_users_saved_by_config_rewrite_are_the_same_after_a_restart(
     assert written in text
     assert "hunter2" not in text
     restarted = Users()
-    restarted.configure(load(path, {}).access.definitions)
+    restarted.configure(load(path, {}, ["peers.secret=sixteen letters!"]).access.definitions)
     assert definitions(restarted) == definitions(subject.server.users)
     assert bool(edits) == bool(written)

@@ -8,17 +8,18 @@ import shlex
 import shutil
 import sys
 from collections.abc import Callable, Collection, Mapping, Sequence
+from contextlib import suppress
 from functools import cache, partial
 
 from trio_dynomite.cli.launch import exits
 from trio_dynomite.config import Settings, kinds, load, upgrade
-from trio_dynomite.config.addresses import is_loopback
 from trio_dynomite.config.backup import destination_warning
 from trio_dynomite.config.checks import check_rocksdict, homes_warning
 from trio_dynomite.config.file import ConfigFile, file_of_joined
 from trio_dynomite.config.load import stated_in
 from trio_dynomite.config.nodes import NodeSettings, listening_address
-from trio_dynomite.config.security import MAKE_SECRET
+from trio_dynomite.config.reaching import client_ports
+from trio_dynomite.config.security import NO_SECRET
 from trio_dynomite.errors import ConfigError
 from trio_dynomite.storage.folder import is_saving
 
@@ -63,6 +64,8 @@ def run(options: argparse.Namespace) -> int:
         return run_all(settings, options)
     except ConfigError as error:
         print(error, file=sys.stderr)
+        if options.command == "check":
+            _check_without_secret(options)
         return exits.MISUSE
     except BrokenPipeError:  # the reader of the pipe has stopped reading: `trio-dynomite check | head`
         os.dup2(os.open(os.devnull, os.O_WRONLY), 1)
@@ -85,11 +88,25 @@ def check(settings: Settings, stated: Collection[str]) -> int:
     print(described, end="")
     if settings.cluster.seeds is not None and "\nwarning: " in described:
         print("This counts only the nodes of the file. If others have joined, add them to [[nodes]].")
+    _print_former_lines(settings, stated)
+    sys.stdout.flush()
+    return exits.CLEAN
+
+
+def _check_without_secret(options: argparse.Namespace) -> None:
+    """If a file lacks only the secret, 0.5.0 has accepted it, so its operator needs the lines, too."""
+    with suppress(ConfigError):
+        settings = load(
+            options.file, os.environ, [*options.set, "peers.strict=false"], base_port=options.port
+        )
+        if settings.peers.secret is None:
+            _print_former_lines(settings, stated_in(options.file, os.environ, options.set) - {"peers.strict"})
+
+
+def _print_former_lines(settings: Settings, stated: Collection[str]) -> None:
     if lines := upgrade.former_lines(settings, stated):
         print("\nIf you upgrade from 0.5.0, these lines keep its behaviour (docs/upgrade.md):\n")
         print(upgrade.as_toml(lines), end="")
-    sys.stdout.flush()
-    return exits.CLEAN
 
 
 def _misuse_of_restore(options: argparse.Namespace) -> str:
@@ -135,7 +152,7 @@ def run_one(settings: Settings, options: argparse.Namespace, successor: tuple[st
     streams.use_background()
     logs.configure(options.node, options.log_level or _WHOLE_LOG)
     if options.parent_fd is None:  # else the supervisor has logged it
-        warn_of_open_peer_ports(settings, [settings.node(options.node)])
+        warn_unless_strict(settings, [settings.node(options.node)])
     own = descriptors.fitted(settings.of_node(options.node))
     if (fits := own.limits.clients) < settings.limits.clients:
         logs.get_logger().warning(
@@ -195,12 +212,12 @@ def run_all(settings: Settings, options: argparse.Namespace) -> int:
     if len(local) == len(settings.nodes):
         _check_leftovers(settings, options.file)
     begin_log()
-    warn_of_open_peer_ports(settings, local)
+    warn_unless_strict(settings, local)
     say(f"Starting {', '.join([node.name for node in local])}. -v shows the log. Ctrl-C stops.")
 
     def greet(pids: Mapping[str, int]) -> None:
         has_redis_cli = shutil.which("redis-cli") is not None
-        needs_file = "client_port" in settings.tls.ports  # for the certificates
+        needs_file = client_ports(settings).has_tls  # for the certificates
         cli = program.suggested(options if needs_file else argparse.Namespace(), "cli")
         print(welcome(settings, local, pids, cli=cli, has_redis_cli=has_redis_cli), flush=True)
 
@@ -241,22 +258,15 @@ def _check_leftovers(settings: Settings, file: str) -> None:
         print(f"{file}: {problem}\nThe nodes wait for a replica that is not in this file.", file=sys.stderr)
 
 
-def warn_of_open_peer_ports(settings: Settings, nodes: Sequence[NodeSettings]) -> None:
-    """Log a warning if other machines can reach peer ports that do not demand the secret."""
+def warn_unless_strict(settings: Settings, nodes: Sequence[NodeSettings]) -> None:
+    """Remind the operator of a line that is meant only for a change of the secret or TLS."""
     from trio_dynomite.logs import get_logger
 
-    reachable = [node.name for node in nodes if not is_loopback(node.host)]
-    if settings.peers.secret is None:
-        todo = f"set peers.secret (docs/security.md); to make one: {MAKE_SECRET}"
-    elif not settings.peers.strict:
-        todo = "remove peers.strict = false when all nodes have the secret"
-    else:
-        return
-    if reachable:
+    if not settings.peers.strict and (reachable := [node.name for node in nodes if node.is_reachable]):
         get_logger().warning(
             "every program that reaches a peer_port can join the cluster, and read and change all data",
             nodes=reachable,
-            todo=todo,
+            todo=f"remove {NO_SECRET} when all nodes have the same peers.secret (docs/security.md)",
         )
 
 

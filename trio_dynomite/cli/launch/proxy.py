@@ -16,8 +16,9 @@ from trio_dynomite.cli._options import FILE
 from trio_dynomite.cli._parsers import PROXY_PORT
 from trio_dynomite.cli.launch import exits, foreground
 from trio_dynomite.config import Settings, sources
+from trio_dynomite.config.addresses import host_of, is_loopback
 from trio_dynomite.config.load import load_tree
-from trio_dynomite.config.proxy import ADJUSTABLE, OWN
+from trio_dynomite.config.proxy import ADJUSTABLE, OWN, SEED
 from trio_dynomite.errors import ConfigError, ConfigProblem
 from trio_dynomite.node import proxy
 from trio_dynomite.wording import RUN_AS
@@ -63,10 +64,16 @@ def _load(options: Namespace) -> Settings:
         tree = sources.read_file(Path(path), os.environ.get(RUN_AS, "trio-dynomite"))
         tree = {name: tree[name] for name in ("cluster", "nodes", "peers", "tls") if name in tree}
     if options.seeds is not None:
-        tree |= {"cluster": {}, "nodes": [{"name": "seed", "rack": "seed", "client_port": 1, "peer_port": 2}]}
+        tree |= {"cluster": {}, "nodes": [_stand_in(options.seeds)]}
     if options.secret_file is not None:
         tree.setdefault("peers", {})["secret"] = {"file": os.path.abspath(options.secret_file)}
     tree["access"] = {"allow_unprotected": True}  # the nodes have checked theirs
-    tree["admin"] = {"open_reads": True}  # it shows only counts, and takes no changes
     changes = [*options.set, *([] if options.seeds is None else [f"cluster.seeds={options.seeds}"])]
     return load_tree(tree, path or "the options", os.environ, changes, folder=Path(path or ".").parent)
+
+
+def _stand_in(seeds: str) -> dict[str, Any]:
+    """Return a table for the unknown nodes. The defaults of `[peers]` depend on whether they are here."""
+    is_here = all([is_loopback(host_of(seed.strip())) for seed in seeds.split(",")])
+    host = "127.0.0.1" if is_here else f"{SEED}.invalid"
+    return {"name": SEED, "rack": SEED, "host": host, "client_port": 1, "peer_port": 2}

@@ -22,13 +22,13 @@ def welcome(
     """
 
     def client(node: NodeSettings) -> str:
-        if has_redis_cli:
+        host = "127.0.0.1" if _is_here(node) else node.announced
+        has_tls = settings.tls_at(node, "client_port").is_needed_at(host)
+        if has_redis_cli and (settings.tls.has_files or not has_tls):  # `cli` finds a derived CA by itself
             password = " --askpass" if settings.access.requirepass else ""
-            host = "" if _is_here(node) else f" -h {node.announced}"
-            has_tls = "client_port" in settings.tls.ports
             tls = f" --tls --cacert {shlex.quote(settings.tls.ca)}" if has_tls else ""
-            return f"redis-cli{tls}{password}{host} -p {node.client_port}"
-        return f"{cli} {joined('127.0.0.1' if _is_here(node) else node.announced, node.client_port)}"
+            return f"redis-cli{tls}{password}{'' if _is_here(node) else f' -h {host}'} -p {node.client_port}"
+        return f"{cli} {joined(host, node.client_port)}"
 
     first, last = local[0], local[-1]
     width = max(len(node.name) for node in local)
@@ -57,7 +57,7 @@ def _dashboard(settings: Settings, local: Sequence[NodeSettings]) -> list[str]:
     host = settings.admin.host
     shown = "127.0.0.1" if is_wildcard(host) or is_loopback(host) else host
     port = next((node.admin_port for node in local if node.admin_port), 0)
-    scheme = "https" if "admin_port" in settings.tls.ports else "http"
+    scheme = "https" if settings.tls_at(local[0], "admin_port").is_needed_at(shown) else "http"
     return [f"Dashboard:  {scheme}://{joined(shown, port)}/"] if port else []
 
 

@@ -11,6 +11,7 @@ from trio_dynomite.config import load
 from trio_dynomite.config.reaching import client_ports, client_tls
 from trio_dynomite.config.secrets import secret_in
 from trio_dynomite.errors import MigrationError
+from trio_dynomite.network.issuing import trusted
 
 _REDIS_PORT = 6379
 _PORT_MAX = 65535
@@ -72,5 +73,6 @@ def _with_password(options: Options, variable: str) -> Options:
 def _of_configuration(path: Path, base_port: int | None) -> Options:
     settings = load(path, os.environ, base_port=base_port)
     ports = client_ports(settings)
-    options = Options(seeds=ports.addresses, **(client_tls(settings, _can_read) if ports.has_tls else {}))
+    tls = client_tls(settings, trusted(settings, path), _can_read) if ports.has_tls else {}
+    options = Options(seeds=ports.addresses, **tls)
     return evolve(options, password=secret_in(path, os.environ, "access", "requirepass") or "")

@@ -26,6 +26,7 @@ from trio_dynomite.cluster.recovery.record_server import RecordServer
 from trio_dynomite.cluster.replication.delivery import Delivery
 from trio_dynomite.cluster.replication.inflow import Inflow
 from trio_dynomite.cluster.roster import Roster
+from trio_dynomite.config.security import NONE
 from trio_dynomite.errors import ProtocolError
 from trio_dynomite.model import PROXY
 from trio_dynomite.protocol.frames import FRAME_MAX, HELLO_MAX, MISTAKES, Ability, FrameReader, Kind
@@ -103,6 +104,8 @@ class Incoming:
     caller: str
     """The address from which it was opened."""
     why_not: Certified = lambda name, host, place: None
+    peer_tls: str = NONE
+    """This node's `peers.tls`."""
     acceptor: Acceptor | None = None
     """Set when its HELLO is accepted."""
     is_closed: bool = False
@@ -166,7 +169,7 @@ class Incoming:
             self._inflow.on_late_effects(message)
 
     def _on_knock(self, knock: Knock) -> None:
-        self._end(Knock(self.roster.node.name))
+        self._end(Knock(self.roster.node.name, knock.peer_tls and self.peer_tls))
 
     def _on_members(self, asked: AskMembers) -> None:
         handshake = self.callers.handshake

@@ -26,13 +26,18 @@ class Security:
         return None if self.settings.secret is None else key_of(self.settings.secret, b"connections")
 
     @property
+    def scope(self) -> str:
+        """Which connections use TLS."""
+        return self.settings.tls or NONE
+
+    @property
     def uses_tls(self) -> bool:
         """Whether there are connections with TLS."""
-        return self.settings.tls != NONE
+        return self.scope != NONE
 
     def needs_tls(self, place: tuple[str, str] | None) -> bool:
         """Whether connections with nodes there use TLS; None: wherever that may be."""
-        scope = self.settings.tls
+        scope = self.scope
         if scope in (NONE, ALL) or place is None:
             return scope != NONE
         return place[0] != self.place[0] if scope == DATACENTERS else place != self.place
@@ -41,7 +46,7 @@ class Security:
         """Why a node there may not do without TLS; None when it may."""
         if not self.settings.strict or not self.needs_tls(place):
             return None
-        between = {DATACENTERS: "between datacenters ", RACKS: "between racks "}.get(self.settings.tls, "")
+        between = {DATACENTERS: "between datacenters ", RACKS: "between racks "}.get(self.scope, "")
         return f"connections {between}need TLS here (peers.tls)"
 
 

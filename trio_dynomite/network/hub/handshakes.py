@@ -20,6 +20,7 @@ import trio
 from attrs import define, field
 
 from trio_dynomite.cluster.links.pending import PendingConnections
+from trio_dynomite.network.hub.sniffing import HANDSHAKE, Sniffers
 from trio_dynomite.network.hub.tls import FAILED, TlsPipe, reason_of
 
 if TYPE_CHECKING:
@@ -35,8 +36,6 @@ _EARLY_MAX = 1 << 17
 _TOGETHER = 8
 """Handshakes that the thread continues in one batch."""
 _HEAD = 5
-HANDSHAKE = 22
-"""The first byte of a handshake."""
 
 Serve = Callable[[TlsPipe], None]
 """Called with a secure connection, to open its handler."""
@@ -175,6 +174,12 @@ class Handshakes:
     _waiting: PendingConnections[Handshake] = field(factory=PendingConnections)
     _work: deque[Handshake] = field(factory=deque)
     _wake: trio.Event = field(factory=trio.Event)
+    _is_timing: bool = False
+    """The task wakes by itself, for the time limits."""
+    _sniffers: Sniffers = field(init=False)
+
+    def __attrs_post_init__(self) -> None:
+        self._sniffers = Sniffers(self.hub)
 
     def __len__(self) -> int:
         return len(self._waiting)
@@ -211,6 +216,12 @@ class Handshakes:
         else:
             channel.open(handshake)
 
+    def sniff(self, channel: Channel, serve: Callable[[bool], None]) -> None:
+        """Call `serve` with whether a new connection begins a handshake, as soon as that is known."""
+        if not self._is_timing:
+            self._wake.set()
+        self._sniffers.add(channel, serve)
+
     def add_work(self, handshake: Handshake) -> None:
         """Queue a handshake for the thread."""
         self._work.append(handshake)
@@ -228,7 +239,8 @@ class Handshakes:
         """Run handshakes until cancelled."""
         while True:
             if not self._work:
-                with trio.move_on_after(1.0 if self._waiting else float("inf")):
+                self._is_timing = bool(self._waiting or self._sniffers.silent)
+                with trio.move_on_after(1.0 if self._is_timing else float("inf")):
                     await self._wake.wait()
                 self._wake = trio.Event()
             if batch := self._next():
@@ -262,6 +274,7 @@ class Handshakes:
             handshake.channel.close("internal error")
 
     def _drop_late(self) -> None:
+        self._sniffers.tick()
         for late in self._waiting.added_before(time.monotonic() - PATIENCE_S):
             self._drop(late, "the TLS handshake took too long")
 

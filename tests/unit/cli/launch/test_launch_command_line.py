@@ -18,6 +18,7 @@ from trio_dynomite.cli.launch import command_line, commands, machine
 from trio_dynomite.cli.launch.welcome import welcome
 from trio_dynomite.config import checks, load
 
+SECURED = ("access.requirepass=x", "peers.secret=sixteen letters!")
 CLUSTER_TOML = str(Path(__file__).parents[4] / "cluster.toml")
 
 
@@ -74,6 +75,16 @@ def test_environment_variables_override_the_file(
     assert "cluster elsewhere" in capsys.readouterr().out
 
 
+def test_check_prints_the_lines_for_an_upgrade_also_if_the_secret_is_missing(
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    given = ["--set", "nodes.node1.host=192.0.2.1", "--set", "access.requirepass=x"]
+    assert command_line.run(["check", CLUSTER_TOML, *given]) == 2
+    output, errors = capsys.readouterr()
+    assert "peers.secret: missing" in errors
+    assert "[peers]\nstrict = false\n\n[tls]\nports = []\n" in output
+
+
 def test_a_node_that_is_not_in_the_file_is_refused_with_a_hint(capsys: pytest.CaptureFixture[str]) -> None:
     assert command_line.run([CLUSTER_TOML, "--node", "nod1"]) == 2
     assert "has no such node; did you mean 'node1'?" in capsys.readouterr().err
@@ -83,7 +94,7 @@ def test_a_file_without_nodes_of_this_machine_is_refused(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr(machine, "is_own_address", lambda host: False)
-    elsewhere = [*(f"nodes.node{i}.host=192.0.2.{i}" for i in (1, 2, 3)), "access.allow_unprotected=true"]
+    elsewhere = [*(f"nodes.node{i}.host=192.0.2.{i}" for i in (1, 2, 3)), *SECURED]
 
     assert command_line.run([CLUSTER_TOML, *(part for one in elsewhere for part in ("--set", one))]) == 2
     assert "no node's host is an address of this machine: node1 (192.0.2.1)" in capsys.readouterr().err
@@ -95,7 +106,7 @@ def test_launcher_waits_for_host_names_that_do_not_resolve_yet(monkeypatch: pyte
     monkeypatch.setattr(machine, "resolves", looked.append)
     monkeypatch.setattr(commands, "_LOOK_AGAIN_S", 0.001)
     late = [f"nodes.node{i}.host=db{i}.test" for i in (1, 2, 3)]
-    settings = load(CLUSTER_TOML, {}, [*late, "access.allow_unprotected=true"])
+    settings = load(CLUSTER_TOML, {}, [*late, *SECURED])
     said: list[bool] = []
 
     assert trio.run(commands._local_nodes, settings, lambda: said.append(True)) == settings.nodes
@@ -173,9 +184,11 @@ def test_welcome_text_suggests_the_own_cli_without_redis_cli() -> None:
 
 
 def test_welcome_text_includes_a_host_other_than_localhost() -> None:
-    settings = load(CLUSTER_TOML, {}, ["nodes.node1.host=10.0.0.5", "access.requirepass=x"])
+    settings = load(CLUSTER_TOML, {}, ["nodes.node1.host=10.0.0.5", *SECURED])
+    plain = load(CLUSTER_TOML, {}, ["nodes.node1.host=10.0.0.5", "tls.ports=", *SECURED])
 
-    assert "redis-cli --askpass -h 10.0.0.5 -p 8102 set" in welcome(settings, settings.nodes[:1], PIDS)
+    assert "trio-dynomite cli 10.0.0.5:8102 set" in welcome(settings, settings.nodes[:1], PIDS)
+    assert "redis-cli --askpass -h 10.0.0.5 -p 8102 set" in welcome(plain, plain.nodes[:1], PIDS)
 
 
 def test_welcome_text_leaves_out_features_that_are_off() -> None:
@@ -235,16 +248,15 @@ def test_missing_packages_are_reported_with_the_command_to_type() -> None:
 @pytest.mark.parametrize(
     ("overrides", "warns"),
     [
-        (["nodes.node1.host=192.0.2.1"], True),
-        (["nodes.node1.host=192.0.2.1", "peers.secret=sixteen letters!"], False),
-        (["nodes.node1.host=192.0.2.1", "peers.secret=sixteen letters!", "peers.strict=false"], True),
-        ([], False),
+        (["nodes.node1.host=192.0.2.1"], False),
+        (["nodes.node1.host=192.0.2.1", "peers.strict=false"], True),
+        (["peers.strict=false"], False),
     ],
 )
 def test_an_open_peer_port_is_a_warning(overrides: list[str], warns: bool) -> None:
-    settings = load(CLUSTER_TOML, {}, [*overrides, "access.allow_unprotected=true"])
+    settings = load(CLUSTER_TOML, {}, [*overrides, *SECURED])
     with capture_logs() as lines:
-        commands.warn_of_open_peer_ports(settings, settings.nodes)
+        commands.warn_unless_strict(settings, settings.nodes)
     assert [line["nodes"] for line in lines] == ([["node1"]] if warns else [])
 
 

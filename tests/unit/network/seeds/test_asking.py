@@ -248,7 +248,7 @@ async def test_seed_is_reached_although_the_resolver_takes_longer_than_a_call_ma
         raise ConnectionError("it was reached")
 
     task, _, _ = asking([])
-    task.caller = Caller(Calls(), Mock(), None, Mock(), 0, timeout_s=0.2)  # type: ignore[arg-type]
+    task.caller = Caller(Calls(), Mock(), Mock(), Mock(), 0, timeout_s=0.2)  # type: ignore[arg-type]
     (listener,) = await trio.open_tcp_listeners(0, host="127.0.0.1")
     task.source = Sources([[Seed("seed", port := listener.socket.getsockname()[1])]])
     monkeypatch.setattr(trio.socket, "getaddrinfo", resolve)

@@ -283,7 +283,7 @@ def _tls_parameters(server: Server) -> dict[str, str]:
     files = (tls.cert, tls.key, tls.ca) if settings.uses_tls(server.coordinator.node.name) else ("", "", "")
     return {
         "tls-auth-clients": _ASKED[tls.client_certificates],
-        "tls-cluster": "no" if settings.peers.tls == "none" else "yes",
+        "tls-cluster": "no" if settings.peer_tls == "none" else "yes",
         "tls-port": str(port),
         **dict(zip(("tls-cert-file", "tls-key-file", "tls-ca-cert-file"), files, strict=True)),
     }
