@@ -5,10 +5,11 @@ import textwrap
 
 from tests.tidy.source import ROOT
 from trio_dynomite.commands.reference import key_specs
-from trio_dynomite.commands.spec import CommandSpec, Routing
+from trio_dynomite.commands.spec import MESSAGE, TO_LIST, TO_SORTED_SET, TO_STREAM, CommandSpec, Routing
 from trio_dynomite.commands.table import FAMILIES
 
 PATH = ROOT / "trio_dynomite" / "client" / "facts.py"
+KINDS = {TO_LIST: "list", TO_SORTED_SET: "sorted set", TO_STREAM: "stream", MESSAGE: "message"}
 
 
 def code(spec: CommandSpec) -> str:
@@ -34,11 +35,14 @@ def place(spec: CommandSpec) -> str:
 def wanted() -> str:
     groups: dict[str, list[str]] = {}
     spreads: dict[str, list[str]] = {}
+    announcing: dict[str, list[str]] = {}
     several = []
     for spec in (spec for specs in FAMILIES.values() for spec in specs):
         groups.setdefault(code(spec), []).append(spec.name)
         if spec.first and not spec.has_one_key:
             several.append(spec.name)
+        if spec.announces:
+            announcing.setdefault(KINDS[spec.announces], []).append(spec.name)
         if spec.routing in (Routing.SUM, Routing.GATHER, Routing.SCATTER) and spec.last == -1:
             spreads.setdefault(spec.routing.value, []).append(spec.name)
     return (
@@ -48,6 +52,8 @@ def wanted() -> str:
         + '"""Kind of command and position of its first key → names of commands."""\n'
         + literal("SPREADS", spreads)
         + '"""How to combine the replies for keys on several nodes → names of commands."""\n'
+        + literal("ANNOUNCING", announcing)
+        + '"""What a command enqueues to or publishes → names of commands."""\n'
         + "SEVERAL_KEYS = (\n"
         + "".join(f'    "{row} "\n' for row in textwrap.wrap(" ".join(several), 98, break_on_hyphens=False))
         + ')\n"""Commands that may name keys besides their first argument."""\n'

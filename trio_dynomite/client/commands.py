@@ -6,7 +6,7 @@ from math import inf
 from attrs import define, field
 
 from trio_dynomite.client.errors import DataError
-from trio_dynomite.client.facts import GROUPS, SEVERAL_KEYS, SPREADS
+from trio_dynomite.client.facts import ANNOUNCING, GROUPS, SEVERAL_KEYS, SPREADS
 
 Word = bytes | str | int | float | memoryview
 """The types that can be sent."""
@@ -72,6 +72,8 @@ class Command:
     also asks a single Redis on the shared connection."""
     has_several_keys: bool = False
     """The command may name keys besides the first."""
+    announces: str = ""
+    """What it enqueues to or publishes. It must not overtake its pipeline's writes of another kind."""
     is_special: bool = field(init=False)
     """The command blocks, or may have to be divided."""
     is_repeatable: bool = field(init=False)
@@ -152,6 +154,7 @@ def _commands() -> dict[str, Command]:
     spreads = {name: spread for spread, names in SPREADS.items() for name in names.split()}
     spreads |= {**dict.fromkeys(_ALL_PRIMARIES.split(), "all"), "scan": "scan"}
     spreads |= dict.fromkeys(_WAITS, "least")
+    announced = {name: kind for kind, names in ANNOUNCING.items() for name in names.split()}
     repeatable, several = frozenset(_REPEATABLE.split()), frozenset(SEVERAL_KEYS.split())
     found = {}
     for group, names in GROUPS.items():
@@ -166,6 +169,7 @@ def _commands() -> dict[str, Command]:
                 is_streams=place == "streams",
                 spread=spreads.get(name, ""),
                 has_several_keys=name in several,
+                announces=announced.get(name, ""),
             )
     return found
 

@@ -187,14 +187,16 @@ class Discovery:
         if (slots, places) == self._known:
             return
         self._known = (slots, places)
-        self._has_slots = bool(slots)
-        if slots:
+        # Taken for a Redis Cluster, our nodes would get commands in parts, and pipelines out of order.
+        is_unexplained = bool(slots) and not text and link.until is not None
+        self._has_slots = bool(slots) and not is_unexplained
+        if self._has_slots:
             self.learn(of_slots(slots, link.node.address, text))
         elif self._token_map is not None:
             self.learn(self._token_map)
         else:
             seeds = sorted(self.directory.seeds, key=self.directory.remoteness)
-            self.learn(interchangeable(seeds) if places else single(link.node.address))
+            self.learn(interchangeable(seeds) if places or is_unexplained else single(link.node.address))
 
     def learn(self, topology: Topology) -> None:
         """Replace the topology."""

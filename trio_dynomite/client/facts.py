@@ -84,6 +84,13 @@ SPREADS = {
     "sum": "del unlink exists touch",
 }
 """How to combine the replies for keys on several nodes → names of commands."""
+ANNOUNCING = {
+    "sorted set": "zadd zincrby",
+    "list": "lpush rpush lpushx rpushx linsert lmove rpoplpush blmove brpoplpush",
+    "stream": "xadd",
+    "message": "publish spublish",
+}
+"""What a command enqueues to or publishes → names of commands."""
 SEVERAL_KEYS = (
     "mget mset msetnx lcs del unlink exists touch rename renamenx copy move smove sinter sunion sdiff "
     "sinterstore sunionstore sdiffstore zrangestore bzpopmin bzpopmax zunionstore zinterstore "

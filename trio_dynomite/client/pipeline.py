@@ -32,6 +32,11 @@ from trio_dynomite.client.spec import S
 from trio_dynomite.client.wire import as_key, pack, packed
 
 _MOVING = ("MOVED ", "ASK ", "TRYAGAIN ")
+_OF_THE_CLUSTER = ("NOREPLICAS ", "TIMEOUT ", "OVERLOADED ", "MISCONF ", "SKIPPED ")
+_SKIPPED = (
+    "SKIPPED an earlier write of this pipeline has failed, and this request may announce it;"
+    " nothing was done, send both again"
+)
 _CROSSSLOT = (
     "CROSSSLOT in a Redis Cluster, the keys of a transaction must have the same {tag}; nothing was executed"
 )
@@ -41,8 +46,9 @@ class AsyncPipeline(PipelineCommands[S]):
     """Queues commands until `execute`, which returns their replies in order. `db.pipeline()` makes one.
 
     The method of a command returns the pipeline, and its result comes from `execute`. Only between `watch`
-    and `multi` does it run at once. Each node gets its commands in one piece. With `transaction=True` they
-    are executed atomically. In a Redis Cluster, all their keys must then have the same `{tag}`.
+    and `multi` does it run at once. Commands on one key run in order, and a push or a message waits for the
+    writes before it. With `transaction=True` the commands are executed atomically. In a Redis Cluster, all
+    their keys must then have the same `{tag}`.
 
     Raises:
         ResponseError: From `execute`, for the first command that failed. The others may have run.
@@ -136,15 +142,22 @@ class AsyncPipeline(PipelineCommands[S]):
         await self._client._connected()
         found: list[Any] = []
         for is_alone, group in groupby(items, self._runs_alone):
-            some = list(group)
-            if not is_alone:
-                found += await self._send_together(some)
-            for command, words, key, _ in some if is_alone else ():
-                try:
-                    found.append(await self._client._send(command, words, key))
-                except ClientError as error:
-                    found.append(error)
+            for some in [[item] for item in group] if is_alone else [list(group)]:
+                # A node refuses what may announce a failed write only if it gets both together.
+                has_failure = any(map(_is_failed_write, items, found))
+                are_skipped = [has_failure and _may_announce(command) for command, _, _, _ in some]
+                sent = [item for item, skips in zip(some, are_skipped, strict=True) if not skips]
+                send = self._send_alone if is_alone else self._send_together
+                replies = iter(await send(sent) if sent else ())
+                found += [ResponseError(_SKIPPED) if skips else next(replies) for skips in are_skipped]
         return found
+
+    async def _send_alone(self, items: Sequence[Item]) -> list[Any]:
+        ((command, words, key, _),) = items
+        try:
+            return [await self._client._send(command, words, key)]
+        except ClientError as error:
+            return [error]
 
     def _runs_alone(self, item: Item) -> bool:
         command, words, _, _ = item
@@ -157,7 +170,6 @@ class AsyncPipeline(PipelineCommands[S]):
         place_of, is_divided = topology.place_of, client._core.directory.is_redis_cluster
         requests: list[Request] = []
         divided: dict[int, tuple[Command, int, redis_cluster.Combine]] = {}
-        spans_nodes = False
         for index, (command, words, key, _) in enumerate(items):
             if command.spread and is_divided:
                 parts, combine = redis_cluster.divided(topology, command, words)
@@ -169,10 +181,7 @@ class AsyncPipeline(PipelineCommands[S]):
             else:
                 place = 0 if key is None else place_of(key if key.__class__ is bytes else as_key(key))
             requests.append((command, place, packed(words)))
-            if command.has_several_keys or not command.key:
-                spans_nodes = spans_nodes or not command.has_one_key(words)
-        if spans_nodes and topology.forwards and not all([command.is_read for command, _, _ in requests]):
-            # Only one connection keeps such a command in order with those on all its keys.
+        if topology.forwards and _needs_one_connection(items):
             first = requests[0][1]
             requests = [(command, first, request) for command, _, request in requests]
         replies = await client._send_together(requests, started)
@@ -288,6 +297,31 @@ class AsyncPipeline(PipelineCommands[S]):
     async def aclose(self) -> None:
         """As `reset`."""
         await self.reset()
+
+
+def _needs_one_connection(items: Sequence[Item]) -> bool:
+    """Whether the order of these commands matters across nodes. A node keeps it within a connection."""
+    writes, has_keyless = set[str](), False
+    for command, words, _, _ in items:
+        if command.is_script or (command.announces and writes - {command.announces}):
+            return True  # a script may use any key, and enqueue
+        if (command.has_several_keys or not command.key) and not command.has_one_key(words):
+            if command.key or command.counted or command.is_streams:
+                return True
+            has_keyless = True
+        if not command.is_read:
+            writes.add(command.announces)
+    return has_keyless and bool(writes)
+
+
+def _may_announce(command: Command) -> bool:
+    return bool(command.announces) or (command.is_script and not command.is_read)
+
+
+def _is_failed_write(item: Item, reply: Any) -> bool:
+    """Whether the cluster could not run a write, or may not have."""
+    is_refused = isinstance(reply, ResponseError) and str(reply).startswith(_OF_THE_CLUSTER)
+    return not item[0].is_read and (is_refused or isinstance(reply, ConnectionError))
 
 
 def _with_exceptions(replies: list[Any]) -> list[Any]:

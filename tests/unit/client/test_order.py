@@ -1,0 +1,86 @@
+"""A pipeline keeps the order that a connection would, and commands on several keys stay whole."""
+
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from itertools import count
+from typing import Any
+
+import pytest
+import redis
+
+from trio_dynomite.client import errors
+from trio_dynomite.client.sync import Dynomite
+from trio_dynomite.client.testing import FakeCluster
+
+pytestmark = pytest.mark.slow
+
+PUSH = "return redis.call('LPUSH', KEYS[1], 17)"
+
+
+@pytest.fixture
+def cluster() -> Iterator[FakeCluster]:
+    with FakeCluster() as cluster:
+        yield cluster
+
+
+@pytest.fixture
+def db(cluster: FakeCluster) -> Iterator[Any]:
+    with Dynomite.from_url(cluster.url, level="DC_QUORUM", timeout=60) as db:
+        yield db
+
+
+def key_of(cluster: FakeCluster, db: Any, node: str) -> str:
+    """A key of which this node is the primary."""
+    db.ping()
+    return next(key for key in map("k{}".format, count()) if db.where(key)[0] == cluster.addresses[node])
+
+
+def calls(cluster: FakeCluster, command: str) -> int:
+    """How often the nodes have got a command from their clients."""
+    total = 0
+    for address in cluster.addresses.values():
+        with redis.Redis(*address) as node:
+            total += node.info("commandstats").get(f"cmdstat_{command}", {"calls": 0})["calls"]
+    return total
+
+
+@pytest.mark.parametrize(
+    "enqueue",
+    [lambda queue, key: queue.lpush(key, 17), lambda queue, key: queue.eval(PUSH, 1, key)],
+    ids=["push", "script"],
+)
+def test_job_does_not_overtake_its_data(cluster: FakeCluster, db: Any, enqueue: Callable[..., Any]) -> None:
+    job, jobs = key_of(cluster, db, "node1"), key_of(cluster, db, "node2")
+    cluster.pause("node1")
+    with suppress(errors.ConnectionError):
+        enqueue(db.at("DC_QUORUM", timeout=0.3).pipeline().hset(job, "to", "ada"), jobs).execute()
+    assert db.llen(jobs) == 0 or db.exists(job)
+
+
+def test_push_behind_a_failed_write_is_skipped_also_after_a_blocking_command(
+    cluster: FakeCluster, db: Any
+) -> None:
+    job = key_of(cluster, db, "node1")
+    cluster.lose_answers("node1", "HSET")
+    queue = db.pipeline().hset(job, "to", "ada").blpop("other", 0.01).lpush("jobs", 17).set("plain", 1)
+    written, popped, pushed, is_set = queue.execute(raise_on_error=False)
+    assert isinstance(written, errors.OutcomeUnknown)
+    assert (popped, str(pushed).split()[0], is_set, db.llen("jobs")) == (None, "SKIPPED", True, 0)
+
+
+def test_independent_commands_still_go_to_their_primaries(cluster: FakeCluster, db: Any) -> None:
+    first, second = key_of(cluster, db, "node1"), key_of(cluster, db, "node2")
+    cluster.lose_answers("node1", "LPUSH")
+    replies = db.pipeline().lpush(first, 1).lpush(second, 2).execute(raise_on_error=False)
+    assert (type(replies[0]), replies[1]) == (errors.OutcomeUnknown, 1)
+
+
+@pytest.mark.parametrize("rights", [[], ["+info"]], ids=["without INFO", "with INFO"])
+def test_command_on_several_keys_is_one_request(cluster: FakeCluster, db: Any, rights: list[str]) -> None:
+    commands = ["+@read", "+@write", "+cluster|slots", *rights]
+    db.acl_setuser("app", enabled=True, passwords="+pw", keys="*", commands=commands, reset=True)
+    keys = [key_of(cluster, db, node) for node in cluster.addresses]
+    with Dynomite.from_url(cluster.url, username="app", password="pw", timeout=60) as app:
+        assert app.mset(dict.fromkeys(keys, "v"))
+        assert app.pipeline().mget(keys).delete(*keys).execute() == [[b"v"] * 3, 3]
+    assert [calls(cluster, command) for command in ("mset", "mget", "del")] == [1, 1, 1]
