@@ -8,6 +8,7 @@ from attrs import define
 
 from trio_dynomite.testing.sim_proxy import SimProxy
 from trio_dynomite.testing.storms.storm import Storm
+from trio_dynomite.testing.storms.transacting import Alike
 
 
 @define(eq=False)
@@ -36,3 +37,4 @@ class ProxiedStorm(Storm):
             self.workload.calls()
         else:
             self.workload.start()
+            self.workload.share([Alike(self.workload, b"alike", self.workload.home())])

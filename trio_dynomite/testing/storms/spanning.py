@@ -13,7 +13,15 @@ from trio_dynomite.data.databases import commit_log_of
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.storms.growing import GrowingStorm
 from trio_dynomite.testing.storms.shared import Shared
-from trio_dynomite.testing.storms.transacting import Appends, Bank, Group, Stages, TransactingStorm
+from trio_dynomite.testing.storms.transacting import (
+    Alike,
+    Appends,
+    Bank,
+    Group,
+    Stages,
+    Texts,
+    TransactingStorm,
+)
 from trio_dynomite.testing.storms.type_targets import PADDING
 from trio_dynomite.testing.storms.workload import Workload
 
@@ -65,7 +73,7 @@ class Accounts(Group):
         return f"has the balances {balances}" if sum(balances) else None
 
 
-CHECKERS: tuple[type[Shared], ...] = (Appends, Bank, Dispatched, Accounts)
+CHECKERS: tuple[type[Shared], ...] = (Appends, Bank, Dispatched, Accounts, Texts, Alike)
 
 
 def start_clients(workload: Workload, nodes: list[str]) -> None:

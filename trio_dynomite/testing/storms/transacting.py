@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable
+from functools import partial
 from itertools import count
 from typing import Any, ClassVar
 
@@ -17,13 +18,14 @@ from trio_dynomite.config.settings import Settings
 from trio_dynomite.model import Level
 from trio_dynomite.testing.contents import parsed
 from trio_dynomite.testing.layouts import layout
-from trio_dynomite.testing.replies import Result, result_of
+from trio_dynomite.testing.replies import Request, Result, result_of
 from trio_dynomite.testing.storms.serializability import Transaction, anomaly
 from trio_dynomite.testing.storms.shared import Shared, SharedTally
 from trio_dynomite.testing.storms.storm import Storm
 
 _CREDIT = 100
 """What each account has while its key is absent or 0."""
+_WRITE_S = 0.02
 _TRANSFER = b"""
 local amount = tonumber(ARGV[1])
 if (tonumber(redis.call('GET', KEYS[1])) or 0) + %d < amount then return 0 end
@@ -47,6 +49,10 @@ class Group(Shared):
         """The value of each key."""
         return {key: look(key) for key in self.keys}
 
+    def soon(self, read: Callable[[], None]) -> None:
+        """Start a read while a write that was just sent is at any of its stages."""
+        self.workload.simulation.timeline.after(self.workload.rng.uniform(0, _WRITE_S), read)
+
     def _audited(self, reply: bytes) -> None:
         if result_of(reply) is Result.DONE and (wrong := self.verdict(dict(enumerate(parsed(reply))))):
             self.workload.fault(f"{self.key!r} {wrong}")
@@ -68,20 +74,78 @@ class Appends(Group):
         """Send one transaction, or a single command."""
         began = next(self.numbers)
         self.history.append(one := Transaction(b"%d" % began, appends, began))
-        commands = [[b"RPUSH", key, one.value] for key in appends]
-        commands += [[b"LRANGE", key, b"0", b"-1"] for key in reads]
+        commands = self._commands(one.value, appends, reads)
 
         def replied(reply: bytes) -> None:
             one.result, one.ended = result_of(reply), next(self.numbers)
             if one.result is Result.DONE:
                 replies = parsed(reply) if len(commands) > 1 else [parsed(reply)]
-                one.reads = dict(zip(reads, replies[len(appends) :], strict=True))
+                one.reads = dict(zip(reads, self._lists_in(replies[len(appends) :]), strict=True))
 
         self.workload.ask(name, self.level(), commands if len(commands) > 1 else commands[0], replied)
+
+    def _commands(self, value: bytes, appends: list[bytes], reads: list[bytes]) -> list[list[bytes]]:
+        return [[b"RPUSH", key, value] for key in appends] + [[b"LRANGE", key, b"0", b"-1"] for key in reads]
+
+    def _lists_in(self, replies: list[Any]) -> list[list[bytes]]:
+        return replies
 
     def verdict(self, held: Any) -> str | None:
         """Check the history against the final lists."""
         return anomaly(self.history, {key: values or () for key, values in held.items()})
+
+
+@define(eq=False)
+class Texts(Appends):
+    """The same with words in strings, which MGET reads, mostly outside a transaction."""
+
+    def act(self, name: str) -> None:
+        """Append to some strings, and have two nodes read meanwhile."""
+        rng = self.workload.rng
+        self.transact(name, rng.sample(self.keys, rng.randint(1, 3)), [])
+        for reader in rng.choices(self.nodes, k=2):
+            self.soon(partial(self.transact, reader, [], rng.sample(self.keys, rng.randint(2, 3))))
+
+    def _commands(self, value: bytes, appends: list[bytes], reads: list[bytes]) -> list[list[bytes]]:
+        return [[b"MGET", *reads]] if reads else [[b"APPEND", key, value + b" "] for key in appends]
+
+    def _lists_in(self, replies: list[Any]) -> list[list[bytes]]:
+        return [(text or b"").split() for texts in replies for text in texts]
+
+    def verdict(self, held: Any) -> str | None:
+        """Check the history against the final strings."""
+        return super().verdict({key: (text or b"").split() for key, text in held.items()})
+
+
+@define(eq=False)
+class Alike(Group):
+    """Strings that are always written and deleted together. Values recur, so they are no versions."""
+
+    def act(self, name: str) -> None:
+        """Change all keys, and have two nodes read meanwhile."""
+        rng, keys = self.workload.rng, self.keys
+        value = rng.choice((b"0", b"1"))
+        mset = [b"MSET", *[word for key in keys for word in (key, value)]]
+        sets = [[b"SET", key, value] for key in keys]
+        writes: list[Request] = [mset, mset, sets, [b"DEL", *keys], [b"UNLINK", *keys]]
+        self._ask(name, rng.choice(writes))
+        for reader in rng.choices(self.nodes, k=2):
+            self.soon(
+                partial(self._ask, reader, [rng.choice((b"MGET", b"MGET", b"EXISTS", b"TOUCH")), *keys])
+            )
+
+    def _ask(self, name: str, request: Request) -> None:
+        def replied(reply: bytes) -> None:
+            found = parsed(reply) if result_of(reply) is Result.DONE else None
+            is_part = found not in (0, len(self.keys)) if isinstance(found, int) else False
+            if is_part or (isinstance(found, list) and len(set(found)) > 1):
+                self.workload.fault(f"{name} answered {request} with {found}, a part of a write")
+
+        self.workload.ask(name, self.level(), request, replied)
+
+    def verdict(self, held: Any) -> str | None:
+        """Check that all keys are equal."""
+        return f"has the values {held}" if len(set(held.values())) > 1 else None
 
 
 @define(eq=False)
@@ -194,7 +258,7 @@ class Restarted(Shared):
         )
 
 
-CHECKERS: tuple[type[Shared], ...] = (Appends, Bank, Stages, Restarted)
+CHECKERS: tuple[type[Shared], ...] = (Appends, Bank, Stages, Restarted, Texts, Alike)
 
 
 @define(eq=False)
