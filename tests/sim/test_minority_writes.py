@@ -14,7 +14,7 @@ def with_counters(racks: int = 5, **options: Any) -> tuple[SimCluster, list[str]
     cluster = SimCluster.started(" ".join([f"{rack}1" for rack in "abcdefg"[:racks]]), **options)
     cluster.wait(1)
     replicas = cluster.replicas("a1", "{t}")
-    assert cluster.ask(replicas[0], "MSET {t}a 100 {t}b 100 {t}c 100") == "OK"
+    assert cluster.ask(replicas[0], *[f"SET {{t}}{key} 100" for key in "abc"]) == "OK"
     cluster.wait(0.1)
     return cluster, replicas
 

@@ -51,7 +51,11 @@ def test_pipeline_runs_in_order_on_every_replica_set(others: str, level: str, ot
     cluster.edit(f"a1 {others}")
     cluster.start()
     cluster.wait(1.0)
-    talk: list[tuple[str, Any]] = [("MSET " + " ".join([f"{key} {key}" for key in KEYS]), "OK")]
+    # At a quorum level, writes on several replica sets are transactions, which Python runs.
+    groups = [KEYS] if level == ONE else [[key] for key in KEYS]
+    talk: list[tuple[str, Any]] = [
+        ("MSET " + " ".join([f"{key} {key}" for key in keys]), "OK") for keys in groups
+    ]
     for key in KEYS:
         talk += [
             (f"HGETALL {{{key}}}h", []),
@@ -69,10 +73,11 @@ def test_pipeline_runs_in_order_on_every_replica_set(others: str, level: str, ot
         ("EXISTS absent " + " ".join(KEYS), len(KEYS)),
         *[(f"HGET {{{key}}}h f", "3") for key in KEYS],
     ]
+    deletes = [(f"DEL {{{keys[0]}}}absent " + " ".join(keys), len(keys)) for keys in groups]
     asked(cluster, level, "EVAL return(redis.call('HINCRBY',KEYS[1],'f',1)) 1 h")  # Python shares it
     before = in_python(cluster)
 
-    for some in (talk, reads, [("DEL absent " + " ".join(KEYS), len(KEYS))]):
+    for some in (talk, reads, deletes):
         assert asked(cluster, level, *[request for request, _ in some]) == [reply for _, reply in some]
     assert (in_python(cluster) == before) is others_have_core
 

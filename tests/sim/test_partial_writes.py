@@ -36,7 +36,7 @@ def test_a_write_of_many_keys_changes_none_if_some_lack_a_quorum() -> None:
 
 @pytest.mark.thorough
 @pytest.mark.parametrize("name", WRITES)
-def test_a_write_of_many_keys_that_a_partition_interrupts_gets_unknown(name: str) -> None:
+def test_a_write_of_many_keys_that_a_partition_interrupts_says_what_it_has_done(name: str) -> None:
     words = set()
     for after_ms in range(0, 24, 3):
         cluster, lost = with_old_keys()
@@ -45,12 +45,14 @@ def test_a_write_of_many_keys_that_a_partition_interrupts_gets_unknown(name: str
         cluster.isolate(lost)
         cluster.wait_until(replies.copy)
         reply = str(replies[0])
+        cluster.heal()  # locked keys cannot be read before
+        cluster.wait(4)
         if "nothing was" in reply:
-            cluster.wait(2)  # until the reads avoid the lost nodes
             assert unchanged(cluster) == len(KEYS), f"{after_ms} ms: {reply}"
         elif reply in ("OK", str(len(KEYS))):
-            cluster.wait(2)
             assert unchanged(cluster) == 0
             break  # a later partition comes too late as well
+        elif name != "FLUSHALL":
+            assert unchanged(cluster) in (0, len(KEYS)), f"{after_ms} ms: {reply}"
         words.add(reply.split()[0])
-    assert "UNKNOWN" in words
+    assert ("UNKNOWN" if name == "FLUSHALL" else "NOREPLICAS") in words

@@ -33,7 +33,7 @@ from trio_dynomite.coordinator.replication.quorum import Quorums, why_unreachabl
 from trio_dynomite.coordinator.replication.written_keys import WrittenKeys
 from trio_dynomite.coordinator.requests import primary_reads
 from trio_dynomite.coordinator.requests.backend import Backend
-from trio_dynomite.coordinator.requests.internal_commands import SPAN, script_of
+from trio_dynomite.coordinator.requests.internal_commands import CROSS_SLOT, SPAN, script_of
 from trio_dynomite.coordinator.requests.request import over_limit
 from trio_dynomite.coordinator.requests.request_id import UNDONE
 from trio_dynomite.coordinator.routing.levels import VERIFIED
@@ -101,6 +101,8 @@ class Dispatcher:
             return submit(spec, args, caller, script_of(self.keyspace, spec, args))
         if spec.routing is Routing.KEYSPACE:
             return keyspace_commands.submit(self.walker, spec, args, caller)
+        if self.locks is not None:
+            return self.locks.spanning.submit_divisible(spec, args, caller)
         return scatter.submit(self, spec, args, caller)
 
     def dispatch_to(
@@ -207,7 +209,7 @@ class Dispatcher:
         self, spec: CommandSpec, args: list[bytes], caller: Caller, script: bytes
     ) -> bytes | None:
         if spec is SPAN:
-            return atomic.CROSS_SLOT
+            return CROSS_SLOT
         if primary_reads.compares_first(self, spec, args, caller, script):
             primary_reads.submit(self, spec, args, caller, partial(atomic.submit, self, spec, args))
             return None

@@ -14,6 +14,7 @@ cimport cython
 from cpython.object cimport PyObject
 from libc.math cimport INFINITY
 from libc.stdint cimport int64_t, uint8_t, uint64_t
+from libc.string cimport memcmp
 
 from trio_dynomite.native.buffers cimport Buffer, Packed, add, as_bytes, emptied, pack_bytes, release, skip
 from trio_dynomite.native.cells cimport is_native
@@ -42,6 +43,7 @@ cdef enum:  # beside `clients.Wait`
     DECLINED = -4  # Python takes the request
     LATER = -5  # the core takes it when the client's earlier requests have their replies
     WAITING = -6  # it is a pop that has to wait for its keys
+    JOINT = -7  # it is a read that must show one moment with those of other replica sets (`joint_reads.py`)
 
 cdef enum:
     DC_QUORUM = 1
@@ -56,6 +58,8 @@ cdef int64_t _AHEAD_NS = 10_000_000
 """How long after the beginning of Python's turn the core may go on. Only Python checks the node's leases."""
 cdef int64_t _DRIFT_MS = 2
 """If the two clocks have moved apart by more, the wall clock has leapt or the machine has slept."""
+cdef bytes _DIGEST = b"\x91\xc4\x07\x00digest"
+"""The internal command DIGEST, as it is packed at the end of a group."""
 
 include "modes.pxi"
 include "pops.pxi"
@@ -429,17 +433,22 @@ cdef class Core:
         if command.writes:
             if self.pauses_writes or self.steady_ms + (self.now_ns - self.turn_ns) * 1e-6 >= client.until_ms:
                 return DECLINED
-            if self.is_wide and client.write_level and request.last > request.first and not command.many:
-                return DECLINED
+            if client.write_level and request.last >= request.first + request.step:
+                if self.is_wide or replica_set is self.placer.several:
+                    return DECLINED  # it needs the transaction coordinator
         elif self.pauses_writes and command.native == NULL:
             return DECLINED  # a pause holds PFCOUNT, too
         if client.division is not None and len(client.division.lists) > PARTS_MAX - 2:
+            return LATER
+        # Joint reads may run again. Only others like them, which would run with them, cannot overtake them.
+        if _is_joint(client) and (command.writes or not (command.many or command.name == b"get")):
             return LATER
         if self.unanswered and command.writes and self._announces_too_early(replica_set):
             return _later_unless_often(client, command)
         if replica_set is self.placer.several:
             return self._need_of_pieces(client, request) if command.many else DECLINED
-        return self._need_on(client, replica_set, request)
+        cdef int need = self._need_on(client, replica_set, request)
+        return JOINT if need != DECLINED and _is_joint(client) else need
 
     cdef bint _announces_too_early(self, ReplicaSet replica_set) except -1:
         """Whether the placed write must wait for earlier ones, as in `coordinator/requests/announcements.py`.
@@ -560,7 +569,7 @@ cdef class Core:
         if need < 0:
             pack_request(&bundle.requests.buffer, request)
             bundle.requests.count += 1
-            if need == ASKED:
+            if need == ASKED or (need == JOINT and replica_set.asks[0] >= 0):
                 client.division.size += self._size_of(request)
             return 0
         first = replica_set.batch_size()
@@ -671,7 +680,13 @@ cdef class Core:
                     need = SPLIT
             self.piece_of[at] = piece
             at += request.step
-        return need
+        if writes or not client.read_level or not (need or _is_joint(client)):
+            return need
+        if client.division is not None and not _is_joint(client):
+            return LATER
+        for piece in range(self.pieces):
+            self.piece_replica_sets[piece].need = JOINT
+        return SPLIT
 
     cdef int _split(self, Client client, Request* request) except -1:
         """Take a request for each replica set of the keys that were grouped. The division joins their replies."""
@@ -723,10 +738,14 @@ cdef class Core:
         add(&client.division.order, &at, 1)
         return found
 
-    def take_bundles(self) -> list[Bundle]:
-        """Return the bundles that are new since the last call."""
-        bundles, self.bundles = self.bundles, []
-        return bundles
+    def take_bundles(self) -> tuple[list[Bundle], list[Bundle]]:
+        """Return the bundles that are new since the last call: the independent ones, and those of joint reads."""
+        cdef Bundle bundle
+        cdef list independent = [], joint = []
+        for bundle in self.bundles:
+            (joint if bundle.need == JOINT else independent).append(bundle)
+        self.bundles = []
+        return independent, joint
 
     def read(self, ReplicaSet replica_set not None, PackedList requests not None, int resp, Bundle bundle):
         """Execute reads that are compared with other replicas: those of a bundle, or else of a peer's group.
@@ -736,15 +755,17 @@ cdef class Core:
         cdef PackedList replies = PackedList(), asked
         cdef Packed data = Packed(requests.buffer.data, requests.buffer.data + requests.buffer.size)
         cdef Request request
-        cdef Place place
         cdef uint64_t digest
-        cdef int clients = 1 if bundle is None else len(bundle.clients), number, at
+        cdef int clients = 1 if bundle is None else len(bundle.clients), number
         cdef list keys = [], digests = []
         self.enter()
         try:
             for number in range(clients):
                 asked, digest = PackedList(), 0
                 for _ in range(requests.count if bundle is None else (<Portion*>bundle.portions.data)[number].count):
+                    if _is_digest(data.at, data.end):
+                        replies.append(b":%d\r\n" % digest)
+                        break
                     if not _place_next(self, &data, &request, replica_set):
                         return None
                     if (<Command>request.command).writes or replies.buffer.size > GROUP_BYTES + number * LONG_BYTES:
@@ -754,12 +775,7 @@ cdef class Core:
                     pack_bytes(&replies.buffer, self.reply.data, self.reply.size)
                     replies.count += 1
                     _add_keys(asked, &request)
-                    at, place.slot = request.first, request.slot
-                    while at <= request.last:
-                        if at > request.first:
-                            self.placer.ring.locate(request.args[at], request.sizes[at], &place)
-                        digest = self.keyspace.chain(digest, place.slot, request.args[at], request.sizes[at])
-                        at += request.step
+                    digest = _chain(self, digest, &request)
                 keys.append(asked.raw())
                 digests.append(digest)
         finally:
@@ -873,10 +889,15 @@ cdef class Core:
         cdef Packed data = Packed(requests.buffer.data, requests.buffer.data + requests.buffer.size)
         cdef Request request
         cdef Py_ssize_t first
-        cdef bint writes
+        cdef size_t last = len(_DIGEST)
+        cdef bint writes, has_digest = requests.buffer.size > last and _is_digest(data.end - last, data.end)
+        cdef uint64_t digest = 0
         self.enter()
         try:
             while replies.count < requests.count and replies.buffer.size <= GROUP_BYTES:
+                if _is_digest(data.at, data.end):
+                    replies.append(b":%d\r\n" % digest)
+                    return
                 if not _place_next(self, &data, &request, replica_set):
                     return
                 writes = (<Command>request.command).writes
@@ -887,6 +908,8 @@ cdef class Core:
                     return
                 pack_bytes(&replies.buffer, self.reply.data, self.reply.size)
                 replies.count += 1
+                if has_digest:
+                    digest = _chain(self, digest, &request)
                 if writes:
                     if need:
                         replica_set.mark_quorum(first)
@@ -901,6 +924,28 @@ cdef class Core:
 
 cdef inline bint _is_ping(Client client, Command asked, Request* request) noexcept:
     return asked is not None and asked.form == PING and request.count == 1 and client.rights is None
+
+
+cdef inline bint _is_joint(Client client) noexcept:
+    """Whether a client waits for joint reads. It then waits for nothing else."""
+    return client.division is not None and client.division.parts[0].need == JOINT
+
+
+cdef inline bint _is_digest(const uint8_t* at, const uint8_t* end) noexcept:
+    """Whether the rest of a group is the request for the digest of its keys."""
+    return end - at == len(_DIGEST) and not memcmp(at, <const char*>_DIGEST, end - at)
+
+
+cdef uint64_t _chain(Core core, uint64_t digest, Request* request) except? 0:
+    """Add the records of a placed request's keys to a joint digest."""
+    cdef Place place = Place(request.slot, 0)
+    cdef int at = request.first
+    while at <= request.last:
+        if at > request.first:
+            core.placer.ring.locate(request.args[at], request.sizes[at], &place)
+        digest = core.keyspace.chain(digest, place.slot, request.args[at], request.sizes[at])
+        at += request.step
+    return digest
 
 
 cdef inline bint _is_here(Core core, Request* request, int slot, int at) except -1:

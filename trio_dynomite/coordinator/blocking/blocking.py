@@ -4,7 +4,7 @@ The command is tried at the primary of its keys. If there is nothing to take, it
 and is tried again when it is called. So it runs once, as if the client had sent it at that moment, and a
 client that has disconnected takes nothing. If the keys have several replica sets, it is split (`split.py`),
 and each part waits at its primary (`KeyWait`). The parts are tried one after the other, in the order of the
-keys.
+keys. `joint_streams.py` makes XREAD atomic all the same.
 
 Nodes exchange three messages. `block` tries a command, and queues it if there is nothing to take. `ready`
 calls a waiting command. `leave` removes it from its queues. A place in a queue is lost with the connection on
@@ -28,14 +28,14 @@ from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.commands.streams.read_options import parse
 from trio_dynomite.commands.streams.reads import has_new_entries, is_drained, resolve_ids
 from trio_dynomite.commands.table import find, lookup
+from trio_dynomite.coordinator.blocking import joint_streams
 from trio_dynomite.coordinator.blocking.moves import Move
 from trio_dynomite.coordinator.blocking.split import check_groups, joined, split
 from trio_dynomite.coordinator.blocking.undo import to_put_back
 from trio_dynomite.coordinator.blocking.wait_queue import HOLD_S, QueueEntry, WaitingRoom
 from trio_dynomite.coordinator.forwarding.group import REFUSED, Failure, Group, final_reply
 from trio_dynomite.coordinator.forwarding.unserved import may_wait
-from trio_dynomite.coordinator.multi_key.atomic import CROSS_SLOT
-from trio_dynomite.coordinator.requests.internal_commands import AWAIT, INTERNAL, uses_of
+from trio_dynomite.coordinator.requests.internal_commands import AWAIT, CROSS_SLOT, INTERNAL, uses_of
 from trio_dynomite.coordinator.requests.lanes import NO_LANES
 from trio_dynomite.coordinator.requests.primary_reads import compare, reads_everywhere
 from trio_dynomite.coordinator.requests.request import NOBODY, ReplyTo, Request, options_of
@@ -121,7 +121,7 @@ class Blocked(Request):
     is_trying: bool = False
     """Whether it runs at this moment: its own writes must not call it."""
     is_checking: bool = False
-    """Whether the groups of its streams are being checked, or the streams compared."""
+    """Whether the groups of its streams are being checked, or the streams compared or read together."""
     waits: bool = True
     """False for XREADGROUP without BLOCK."""
     is_expired: bool = False
@@ -159,6 +159,12 @@ class Blocked(Request):
     def _is_asking(self) -> bool:
         return self._asked is not None and self._asked.is_asking
 
+    @property
+    def _reads_together(self) -> bool:
+        """Whether it is an XREAD whose parts must show one moment."""
+        is_split = _reads_stream(self.spec) and len(self.key_waits) > 1
+        return is_split and bool(self.read_level) and self.router.may_lock
+
     def start(self) -> bytes | None:
         """Try all key waits in the order of the keys. Return the reply, or None if it comes later."""
         if _reads_group(self.spec) and len(self.key_waits) > 1:
@@ -166,8 +172,9 @@ class Blocked(Request):
             check_groups(self.router, self.args, (self.read_level, self.write_level), self._checked)
         elif _reads_stream(self.spec) and reads_everywhere(self.router, self):
             self.is_checking = True  # a primary that finds nothing asks nobody
-            compare(self.router, self.spec.keys(self.args), self.read_level, self._checked)
-        self._go_on()
+            compare(self.router, self.spec.keys(self.args), self.read_level, self._fix_ids)
+        else:
+            self._fix_ids()
         if self.reply is None:
             self.place = self.owner.block()
         return self.reply
@@ -181,10 +188,17 @@ class Blocked(Request):
             key_wait.number, key_wait.entry = entry.number, entry
             entry.call, entry.in_core = partial(self._called_here, key_wait), None
 
-    def _checked(self, refusal: bytes | None) -> None:
+    def _fix_ids(self, refusal: bytes | None = None) -> None:
+        if refusal is None and self._reads_together and b"$" in parse(self.args).ids:
+            self.is_checking = True
+            joint_streams.fix_ids(self.router, self, [one.args for one in self.key_waits], self._checked)
+        else:
+            self._checked(refusal)
+
+    def _checked(self, reply: bytes | None) -> None:
         self.is_checking = False
-        if refusal is not None:
-            self.finish(refusal)
+        if reply is not None:
+            self.finish(reply)
         self._go_on()
 
     def wait(self, reading: ReplicaSet | None = None) -> Waiter:
@@ -389,6 +403,11 @@ class Blocked(Request):
         if self.move is not None and not is_error(reply):  # its source has elements
             self.move.is_due = True
             self._make_due(key_wait)
+        elif self._reads_together and not (is_error(reply) or self.is_over):
+            self._leave_all()
+            self._make_due(*self.key_waits)
+            self.is_checking, parts = True, [(one.replica_set, one.args) for one in self.key_waits]
+            joint_streams.read_all(self.router, self, parts, self._checked)
         elif self.spec.waits_for == "stream" and len(self.key_waits) > 1 and not is_error(reply):
             key_wait.reply = reply
             self._replica_sets = {one.replica_set for one in self.key_waits if one.reply is None}

@@ -11,7 +11,7 @@ behind it, as in a transaction.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Sequence
+from collections.abc import Callable
 from functools import partial
 from math import inf
 from typing import TYPE_CHECKING, Any
@@ -19,15 +19,15 @@ from typing import TYPE_CHECKING, Any
 from attrs import define
 from msgspec import Struct
 
-from trio_dynomite.cluster.links.link import LATE, RequestOptions
+from trio_dynomite.cluster.links.link import RequestOptions
+from trio_dynomite.coordinator.forwarding.compared import Compared, Portion
 from trio_dynomite.coordinator.forwarding.group import REFUSED, Failure, Group
-from trio_dynomite.coordinator.forwarding.parts import Replies, Whole, run_each, spec_of
+from trio_dynomite.coordinator.forwarding.joint_reads import JointReads
+from trio_dynomite.coordinator.forwarding.parts import Replies, Whole, spec_of
 from trio_dynomite.coordinator.requests.internal_commands import PROBE
 from trio_dynomite.coordinator.requests.request import Request
 from trio_dynomite.coordinator.requests.request_id import RequestId
-from trio_dynomite.errors import UnreadableError
 from trio_dynomite.model import Level
-from trio_dynomite.protocol.replies import error
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.replication.batch import Waiter
@@ -35,7 +35,6 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.replication.quorum import Quorums
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
     from trio_dynomite.native.clients import Bundle
-    from trio_dynomite.native.clients import Client as NativeClient
     from trio_dynomite.native.core import Core
     from trio_dynomite.native.packed import PackedList
 
@@ -54,30 +53,44 @@ class Bundles:
     def send(self) -> None:
         """Send the requests that were collected. Called before the turn's effects leave."""
         core, forwarder = self.core, self.forwarder
-        for bundle in core.take_bundles():
+        independent, joint = core.take_bundles()
+        for bundle in independent:
             if not (bundle.is_asked or bundle.is_away or bundle.is_fetched):
                 if (keys := bundle.withdraw()) is not None:
                     self.confirm(bundle.replica_set, bundle.options, keys, bundle)
             elif not forwarder.load.has_room:
-                forwarder.counters.refused += len(bundle.requests)
-                core.answer(bundle, forwarder.load.refusal())
+                self._refuse(bundle)
             elif bundle.is_asked:
                 reads = Compared(forwarder, core, bundle.replica_set, bundle.options, bundle.requests, bundle)
                 if not reads.ask():
                     reads.repeat_all()
             else:
                 self._send_away(bundle)
+        if joint and forwarder.load.has_room:
+            JointReads(core, forwarder, self.quorums.leased, self._send_group, joint).start()
+        else:
+            for bundle in joint:
+                self._refuse(bundle)
+
+    def _refuse(self, bundle: Bundle) -> None:
+        self.forwarder.counters.refused += len(bundle.requests)
+        self.core.answer(bundle, self.forwarder.load.refusal())
 
     def _send_away(self, bundle: Bundle) -> None:
-        """Send requests to their primary, or reads to the nearest replica.
-
-        They need no lane: none of these clients sends more before it has its replies."""
-        groups, deadline_s = self.forwarder.groups, 0.0
-        replica_set, requests, writes = bundle.replica_set, bundle.requests, bundle.is_away
-
         def failed(failure: Failure) -> None:
             self._take_apart(bundle, failure, deadline_s)
 
+        deadline_s = 0.0
+        deadline_s = self._send_group(bundle, partial(self.core.answer, bundle), failed)
+
+    def _send_group(
+        self, bundle: Bundle, replied: Callable[[Any], None], failed: Callable[[Failure], None]
+    ) -> float:
+        """Send requests to their primary, or reads to the nearest replica. Return their deadline, or 0.
+
+        They need no lane: none of these clients sends more before it has its replies."""
+        groups = self.forwarder.groups
+        replica_set, requests, writes = bundle.replica_set, bundle.requests, bundle.is_away
         peer = replica_set.primary if writes else replica_set.nearest_reader(self.forwarder.rack)
         if (
             replica_set.is_retired
@@ -85,11 +98,10 @@ class Bundles:
             or not (peer.is_open and (writes or peer.reported.takes_any_groups))
         ):
             failed(REFUSED)  # it has just gone, takes single reads only, or is this node
-            return
-        replied = partial(self.core.answer, bundle)
+            return 0.0
         group = Group(groups, replica_set, peer, replied, failed, requests.size, len(requests))
         until_ms = bundle.until_ms if writes else inf
-        deadline_s = groups.send_many(group, bundle.options, requests, until_ms, writes=writes)
+        return groups.send_many(group, bundle.options, requests, until_ms, writes=writes)
 
     def _take_apart(self, bundle: Bundle, failure: Failure, deadline_s: float) -> None:
         first = 0
@@ -173,125 +185,3 @@ class Ran(Struct, eq=False):
             both = zip(self.requests, self.replies, strict=False)
             self.replies = [reply if spec_of(args).write else earlier for args, earlier in both]
         self.deliver(self.replies)
-
-
-class Compared(Struct, eq=False):
-    """Reads that run here, whose replies wait until a quorum has equal records."""
-
-    forwarder: Forwarder
-    core: Core
-    replica_set: ReplicaSet
-    options: RequestOptions
-    requests: PackedList
-    bundle: Bundle | None = None
-    """Their bundle, if they come from this node's clients."""
-    group: Whole | None = None
-    """Who gets the replies, if they come from a peer. It counts as one client."""
-    replies: Any = None
-    missing: int = 0
-    """Replicas that have not answered."""
-    unconfirmed: frozenset[int] = frozenset()
-    """The places of clients whose keys differ on another replica, or whose comparison failed."""
-
-    def ask(self) -> bool:
-        """Run the reads, and ask the other replicas for digests. False: they must go one by one."""
-        forwarder, replica_set, requests = self.forwarder, self.replica_set, self.requests
-        level, _, resp = self.options
-        assert replica_set.native is not None
-        if replica_set.read_shortfall[level] is not None:
-            return False
-        try:
-            read = self.core.read(replica_set.native, requests, resp, self.bundle)
-        except UnreadableError:  # one by one, only the read that needs the damaged block fails
-            return False
-        if read is None:
-            return False
-        self.replies, keys, digests = read
-        if replica_set.batch.effects:
-            replica_set.batch.is_urgent = True  # else what was just written would seem to differ
-        forwarder.load.begin(requests.size, len(requests))
-        forwarder.deadlines.watch(self, forwarder.turn.mono_s)
-        for peer in replica_set.compared_again(level):
-            if peer.link is not None:
-                self.missing += 1
-                peer.link.ask_digests(keys, self._compared, digests)
-        return True
-
-    def _compared(self, theirs: Sequence[int | None], ours: Sequence[int]) -> None:
-        if self.missing <= 0:
-            return  # it did not wait for this one
-        if theirs != ours:
-            if theirs[0] == LATE:
-                self._hurry()
-                return
-            self.unconfirmed |= {at for at, digest in enumerate(ours) if theirs[at] != digest}
-        self.missing -= 1
-        if not self.missing:
-            if self.forwarder.router.keyspace.store.health.has_unstored:  # since they have run
-                self.repeat_all()
-            elif self.unconfirmed:
-                self._answer_each(self.unconfirmed)
-            else:
-                self._answer(self.replies)
-            self._end()
-
-    def _answer(self, replies: PackedList | bytes) -> None:
-        """Give all clients their replies, or one error."""
-        if self.bundle is not None:
-            self.core.answer(self.bundle, replies)
-        elif self.group is not None:
-            self.group.have(0, [replies] * len(self.requests) if isinstance(replies, bytes) else replies)
-
-    def _end(self) -> None:
-        self.forwarder.load.end(self.requests.size, len(self.requests))
-        self.forwarder.deadlines.forget(self)
-        del self.bundle, self.requests, self.replies  # its deadline may keep this object for a while
-
-    def repeat_all(self) -> None:
-        """Run each read with its own comparison."""
-        self._answer_each(range(len(self.requests)))
-
-    def _hurry(self) -> None:
-        """A replica is late: compare again with others, if there are any."""
-        if not any(
-            [peer.link is None or peer.link.is_late for peer in self.replica_set.compared(self.options[0])]
-        ):
-            self.missing = 0
-            self.repeat_all()
-            self._end()
-
-    def _answer_each(self, unconfirmed: Container[int]) -> None:
-        """Answer the clients one by one; repeat unconfirmed reads, each with its own comparison and
-        repair."""
-        start = 0
-        for at, (whole, part, requests) in enumerate(self._each()):
-            if at in unconfirmed:
-                run_each(self.forwarder.router, whole, part, self.options, requests).ready()
-            else:
-                whole.have(part, self.replies[start : start + len(requests)])
-            start += len(requests)
-
-    def _each(self) -> list[tuple[Whole, int, list[list[bytes]]]]:
-        if self.bundle is not None:
-            return [(Portion(self.core, client), part, some) for client, part, some in self.bundle.each()]
-        assert self.group is not None
-        return [(self.group, 0, list(self.requests))]
-
-    def expire(self) -> None:
-        """Answer with an error: the deadline has passed."""
-        if self.missing > 0 and not self.forwarder.deadlines.extend(self, self.forwarder.turn.mono_s):
-            self.missing = 0
-            self._answer(error(f"TIMEOUT {self.options[0].name}: not enough replicas answered in time"))
-            self._end()
-
-
-@define(eq=False)
-class Portion:
-    """One client's requests from a bundle that was split."""
-
-    core: Core
-    native: NativeClient
-
-    def have(self, at: int, replies: Replies) -> None:
-        """Give the client its replies."""
-        self.core.have(self.native, at, list(replies))

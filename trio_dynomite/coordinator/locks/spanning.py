@@ -8,9 +8,13 @@ A script may use keys that it has not declared. It is first tried at the primary
 This node remembers which scripts do: they go there directly. The transaction coordinator sends back one that
 lists a hash tag.
 
-Only scripts are pipelined: behind a script that goes to the same primary, or to the transaction coordinator
-as they do. Each names the attempt before it, and runs only if that one has succeeded there. Otherwise it is
-repeated in turn, as after a failover, and the scripts behind it follow again.
+A **divisible** command, such as MSET or MGET, could run in parts. At the quorum levels, such a write goes to
+the transaction coordinator all the same, unless it has too many keys. A read goes there only if it meets a
+writer (`requests/double_read.py`).
+
+Only scripts and divisible writes are pipelined: behind one that goes to the same primary, or to the
+transaction coordinator as they do. Each names the attempt before it, and runs only if that one has succeeded
+there. Otherwise it is repeated in turn, as after a failover, and those behind it follow again.
 
 After a change of the ring, a client's waiting requests run one by one, up to the last one that may need the
 transaction coordinator now. A node returns such a request undone if a peer has routed it by another ring.
@@ -29,8 +33,9 @@ from attrs import define, field
 from trio_dynomite.cluster.replication.batch import is_unknown, nothing_done
 from trio_dynomite.commands.spec import CommandSpec, Gather, Routing
 from trio_dynomite.coordinator.forwarding.forward import Forward
+from trio_dynomite.coordinator.locks.copies import KEYS_MAX
 from trio_dynomite.coordinator.locks.txn_coordinator import NOT_LOCKED
-from trio_dynomite.coordinator.multi_key import atomic
+from trio_dynomite.coordinator.multi_key import atomic, scatter
 from trio_dynomite.coordinator.replication.tail import RACKS
 from trio_dynomite.coordinator.requests import primary_reads
 from trio_dynomite.coordinator.requests.announcements import of_script, refusal_after
@@ -44,6 +49,7 @@ from trio_dynomite.coordinator.requests.internal_commands import (
     TOO_EARLY,
     TRY,
     TRY_READING,
+    WITH_DIGEST,
     leads_to_lock,
     near,
     only_reads,
@@ -53,7 +59,6 @@ from trio_dynomite.coordinator.requests.lanes import NO_LANES, Lanes
 from trio_dynomite.coordinator.requests.request import NOBODY, Request, over_limit
 from trio_dynomite.coordinator.requests.request_id import UNDONE
 from trio_dynomite.data.databases import key_of
-from trio_dynomite.model import Level
 from trio_dynomite.protocol.replies import error, is_failure
 
 if TYPE_CHECKING:
@@ -69,9 +74,15 @@ _STRAYING_S = 10.0
 """After a script has strayed, it goes directly to the transaction coordinator for this long."""
 _SCRIPTS_MAX = 10_000
 _PIPELINED_MAX = 64
-"""The most scripts of a client at the transaction coordinator. The rounds of each use up the others' time."""
+"""The most that a client has at the transaction coordinator. The rounds of each use up the others' time."""
 _CANNOT_LIST = error(ON_TXN_COORDINATOR)
 _LOST_READ = error("TIMEOUT the node that reads these keys did not answer")
+_DIVISIBLE = (Routing.SUM, Routing.GATHER, Routing.SCATTER)
+
+
+def _are_too_many(keys: list[bytes]) -> bool:
+    """Whether the transaction coordinator would refuse to lock these keys."""
+    return len(keys) > KEYS_MAX and len(set(keys)) > KEYS_MAX
 
 
 @define(eq=False)
@@ -106,6 +117,8 @@ class Joint(Request):
     """A key with the hash tag that it uses, if it has declared no key."""
     refusal: str = ""
     """Its error instead of another attempt, if it may announce an earlier write that has failed."""
+    is_plain: bool = False
+    """Whether it is a divisible write that only waits for its turn, and needs no transaction coordinator."""
 
     def wait(self, reading: ReplicaSet | None = None) -> Waiter:
         """Take the reply of the attempt."""
@@ -124,7 +137,9 @@ class Joint(Request):
             return
         spanning, self.attempt = self.spanning, self.spanning.next_attempt()
         names = b"%b %b" % (self.attempt, after)
-        if self.script:
+        if self.is_plain:
+            reply = scatter.submit(spanning.router, self.spec, self.args, self)
+        elif self.script:
             spec = TRY if self.spec.write else TRY_READING
             args = near(self.tag, self.args) if self.tag else self.args
             reply = atomic.submit(spanning.router, spec, [spec.name.encode(), names, *args], self)
@@ -140,7 +155,7 @@ class Joint(Request):
         is_alike = (self.spanning, bool(self.script)) == (other.spanning, bool(other.script)) and (
             not self.script or self.replica_set is other.replica_set
         )
-        return is_alike and bool(other.attempt)
+        return is_alike and bool(other.attempt) and not self.is_plain
 
     def start_in_turn(self) -> None:
         """Start when the earlier requests of its client are answered."""
@@ -186,7 +201,7 @@ class Joint(Request):
                 spanning.parking.call(self.start_in_turn)
                 return
             reply = nothing_done("keys that the script lists were on loan or without a majority all the time")
-        elif not self.script:
+        elif not (self.script or self.is_plain):
             counters = spanning.load.counters
             counters.spanning_s += now_s - self.since_s
             if reply == NOT_LOCKED and self._repeats():
@@ -200,8 +215,9 @@ class Joint(Request):
     def _finish(self, reply: bytes) -> None:
         self.reply, spanning, joints = reply, self.spanning, self.client.joints
         if self.spec.write and is_failure(reply):
-            for later in list(joints)[joints.index(self) + 1 :]:  # only scripts follow
-                if later.spec.write and of_script(spanning.router, later.args):
+            for later in list(joints)[joints.index(self) + 1 :]:
+                is_script = later.spec.routing is Routing.KEY
+                if is_script and later.spec.write and of_script(spanning.router, later.args):
                     later.refusal = refusal_after(reply)
         joints.remove(self)
         if joints and joints[0].is_held:
@@ -257,19 +273,57 @@ class Spanning:
             or script == atomic.ANY_KEYS
             or atomic.reads_more_keys(self.router, spec, args)
         ):
-            # Gathering needs no majority, and is the only way to read what other datacenters have.
-            is_gathered = not level or caller.read_level is Level.DC_EACH_SAFE_QUORUM
+            # Gathering needs no majority, and has no limit.
+            is_gathered = not level or _are_too_many(keys) or self._must_gather(spec, args, caller)
             is_wanted = spec.gather is Gather.NO or not is_gathered
         else:
             is_joint = spec.write and bool(script or (spec.gather is Gather.NO and len(set(keys)) > 1))
             is_wanted = is_joint and bool(level) and self.is_wide
         return is_wanted and not spec.is_module
 
+    def _must_gather(self, spec: CommandSpec, args: list[bytes], caller: Caller) -> bool:
+        """Whether SORT must read all datacenters. The keys of its patterns cannot be compared first."""
+        has_patterns = spec.patterns is not None and bool(spec.patterns(args))
+        return has_patterns and primary_reads.reads_everywhere(self.router, caller)
+
+    def submit_divisible(self, spec: CommandSpec, args: list[bytes], caller: Caller) -> bytes | None:
+        """Route a command that could run in parts."""
+        client = None if isinstance(caller, Request) else caller.lanes
+        is_whole = self._stays_whole(spec, args, caller)
+        if not is_whole and (client is None or not client.joints):
+            return scatter.submit(self.router, spec, args, caller)
+        if caller.request_id is not None:
+            return UNDONE  # the ring has changed
+        if spec.write:
+            lanes = Lanes() if client is None else client
+            joint = Joint.of(caller, spec, args, NOBODY, spanning=self, client=lanes, is_plain=not is_whole)
+            return self._start(joint, caller, may_be_followed=is_whole)
+        if client is not None and client.is_watching:  # it must read the primaries, as its EXEC will
+            return self.submit(spec, args, caller, b"")
+        if (full := over_limit(self.load, caller)) is None:
+            scatter.read_atomically(self.router, spec, args, caller)
+        return full
+
+    def _stays_whole(self, spec: CommandSpec, args: list[bytes], caller: Caller) -> bool:
+        """Whether a divisible command must be atomic, and needs more than a primary for that."""
+        level, table = caller.write_level if spec.write else caller.read_level, self.router.table
+        if not level or spec.is_internal or (len(args) - spec.first) % spec.step:
+            return False
+        if _are_too_many(keys := spec.keys(args)):
+            return False
+        first = table.of_key(keys[0])
+        if len(table.replica_sets) > 1 and any(table.of_key(key) is not first for key in keys):
+            return True
+        if not spec.write or isinstance(caller, Request):  # its client's node has decided
+            return False
+        # Behind others, it is quicker to follow them than to wait.
+        return len(set(keys)) > 1 and (self.is_wide or bool(caller.lanes is not None and caller.lanes.joints))
+
     def submit(self, spec: CommandSpec, args: list[bytes], caller: Caller, script: bytes) -> bytes | None:
         """As `Router.submit_joint`."""
         if spec is SPAN:
             return self.submit_span(spec, args, caller)
-        if spec is TRY or spec is TRY_READING:
+        if spec is TRY or spec is TRY_READING or spec is WITH_DIGEST:
             return atomic.submit(self.router, spec, args, caller)
         client = None if isinstance(caller, Request) else caller.lanes
         if primary_reads.compares_first(self.router, spec, args, caller, script):
@@ -287,9 +341,11 @@ class Spanning:
     def may_span(self, request: Request) -> bool:
         """As in `Router`."""
         spec, args = request.spec, request.args
+        if spec.routing in _DIVISIBLE:
+            return self._stays_whole(spec, args, request)
         if spec.has_one_key or spec.routing is not Routing.KEY or spec.blocking is not None:
             return False
-        if spec is SPAN or spec is TRY or spec is TRY_READING:
+        if spec is SPAN or spec is TRY or spec is TRY_READING or spec is WITH_DIGEST:
             return False
         script = scripts_of(self.router.keyspace, spec, args)
         return self.is_for_txn_coordinator(spec, args, request, script) or (bool(script) and self.may_stray())
@@ -297,7 +353,7 @@ class Spanning:
     def submit_alone(self, request: Request) -> bytes | None:
         """As in `Router`."""
         spec, args = request.spec, request.args
-        if not self.may_span(request):
+        if spec.routing in _DIVISIBLE or not self.may_span(request):
             return self.router.submit(spec, args, request)
         request.lanes = Lanes()
         return self._submit(spec, args, request, scripts_of(self.router.keyspace, spec, args), request.lanes)
@@ -310,7 +366,7 @@ class Spanning:
                 return UNDONE  # it is not valid for the replica set of the commit log
             lanes = Lanes() if client is None else client
             joint = Joint.of(caller, spec, args, NOBODY, spanning=self, client=lanes)
-            return self._start(joint, caller, is_script=bool(script))
+            return self._start(joint, caller, may_be_followed=bool(script))
         if client is None or not (client.joints or (script and self.may_stray())):
             return atomic.submit(self.router, spec, args, caller)
         joint, keys = Joint.of(caller, spec, args, NOBODY, spanning=self, client=client), spec.keys(args)
@@ -319,18 +375,22 @@ class Spanning:
         joint.replica_set = self.router.table.of_key(keys[0]) if keys else None
         if self._scripts.get(name, 0) <= self.router.turn.mono_s:
             joint.script = name
-        return self._start(joint, caller, is_script=True)
+        return self._start(joint, caller, may_be_followed=True)
 
     def _chases_locks(self, spec: CommandSpec, args: list[bytes], caller: Caller) -> bool:
         """Whether a SORT has waited, and finds locked keys. Each recall of its source could bring more."""
-        if not isinstance(caller, Forward) or caller.read_level is Level.DC_EACH_SAFE_QUORUM:
+        if not isinstance(caller, Forward) or self._must_gather(spec, args, caller):
             return False
         return leads_to_lock(self.router.keyspace, spec, args)
 
     def may_follow(self, client: Lanes, spec: CommandSpec | None) -> bool:
         """Whether a client may submit a command while it has `joints`."""
-        has_room = len(client.joints) < _PIPELINED_MAX or bool(client.joints[-1].script)
-        return has_room and spec is not None and spec.script is not None
+        last = client.joints[-1]
+        if spec is None or not (len(client.joints) < _PIPELINED_MAX or last.script):
+            return False
+        if spec.routing in _DIVISIBLE:
+            return spec.write and last.spec.routing in _DIVISIBLE
+        return spec.script is not None
 
     def are_at_txn_coordinator(self, client: Lanes, unanswered: int) -> bool:
         """Whether all of a client's `unanswered` requests are with the transaction coordinator. A script that
@@ -357,7 +417,7 @@ class Spanning:
         self._attempts += 1
         return b"%x.%x.%x" % (self.roster.node.id, self.router.turn.now_ms, self._attempts)
 
-    def _start(self, joint: Joint, caller: Caller, *, is_script: bool) -> bytes | None:
+    def _start(self, joint: Joint, caller: Caller, *, may_be_followed: bool) -> bytes | None:
         """Start a request, if necessary when the caller's earlier ones are answered."""
         if (full := over_limit(self.load, caller)) is not None:
             return full
@@ -369,6 +429,6 @@ class Spanning:
         else:
             joint.start_in_turn()
         if joint.reply is None:
-            is_followed = is_script and joint.attempt and not joint.is_blocking
+            is_followed = may_be_followed and joint.attempt and not joint.is_blocking
             joint.waiter = caller.wait(joint.reading) if is_followed else caller.stall()
         return joint.reply

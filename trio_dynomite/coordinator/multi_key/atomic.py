@@ -17,6 +17,7 @@ from trio_dynomite.coordinator.multi_key import scatter
 from trio_dynomite.coordinator.multi_key.gather import Gather
 from trio_dynomite.coordinator.requests.internal_commands import (
     BLOCKED_BY_LOCK,
+    CROSS_SLOT,
     LISTS,
     STRAYED,
     TRANSACTION,
@@ -38,7 +39,6 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.requests.router import Router
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
-CROSS_SLOT = error("CROSSSLOT Keys in request don't hash to the same slot")
 ANY_KEYS = b"*"
 """In place of a script: the request is known to use keys of other slots."""
 _NOT_LOCAL = "ERR Attempted to access a non local key in a cluster node"

@@ -1,7 +1,8 @@
 """Split a command by the replica sets of its keys, and join the replies.
 
 Each part has its own level and outcome; together they are not atomic. If a part fails, the whole command
-fails with its error, and the other parts stay done (Dynomite §4.2).
+fails with its error, and the other parts stay done (Dynomite §4.2). So at the quorum levels,
+`locks/spanning.py` keeps writes whole, and has the parts of a read run by `read_atomically`.
 """
 
 from __future__ import annotations
@@ -15,7 +16,9 @@ from trio_dynomite.cluster.replication.batch import Waiter, is_undone, nothing_d
 from trio_dynomite.commands.refusals import wrong_arity
 from trio_dynomite.commands.spec import CommandSpec, Routing
 from trio_dynomite.coordinator.requests import primary_reads
+from trio_dynomite.coordinator.requests.double_read import DoubleRead
 from trio_dynomite.coordinator.requests.internal_commands import may_change
+from trio_dynomite.coordinator.requests.lanes import NO_LANES
 from trio_dynomite.coordinator.requests.request import NOBODY, Request
 from trio_dynomite.coordinator.requests.request_id import UNDONE
 from trio_dynomite.model import Level
@@ -26,6 +29,9 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.requests.router import Router
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
+
+_KEYS_A_READ = 500
+"""The native core runs a command of so many keys, which makes up for running it twice."""
 
 
 @define(eq=False)
@@ -80,19 +86,21 @@ class Scatter:
             if not self.spec.write or not replies:
                 return None
             replies.append(nothing_done("the ring has changed meanwhile"))
-        if (failure := failure_of(replies, may_change(self.spec))) is not None:
-            return failure
-        if self.spec.routing is Routing.SUM:
-            return integer(sum([int(reply[1:-2]) for reply in replies]))
-        if self.spec.routing is Routing.SCATTER:
-            return OK
-        return self._gathered()
+        return _joined(self.spec, [part.keys_at for part in self.parts], replies)
 
-    def _gathered(self) -> bytes:
-        placed: dict[int, bytes] = {}
-        for part in self.parts:
-            placed.update(zip(part.keys_at, elements(part.reply or b""), strict=True))
-        return array([placed[at] for at in sorted(placed)])
+
+def _joined(spec: CommandSpec, places: Iterable[list[int]], replies: list[bytes]) -> bytes:
+    """Join the replies of all parts. `places` has the `keys_at` of each."""
+    if (failure := failure_of(replies, may_change(spec))) is not None:
+        return failure
+    if spec.routing is Routing.SUM:
+        return integer(sum([int(reply[1:-2]) for reply in replies]))
+    if spec.routing is Routing.SCATTER:
+        return OK
+    placed: dict[int, bytes] = {}
+    for keys_at, reply in zip(places, replies, strict=True):
+        placed.update(zip(keys_at, elements(reply), strict=True))
+    return array([placed[at] for at in sorted(placed)])
 
 
 def failure_of(replies: list[bytes], is_write: bool) -> bytes | None:
@@ -137,6 +145,23 @@ def submit(router: Router, spec: CommandSpec, args: list[bytes], caller: Caller)
     if not scatter.missing:
         scatter.waiter.done(None)  # type: ignore[arg-type]  # it is another node
     return None
+
+
+def read_atomically(router: Router, spec: CommandSpec, args: list[bytes], caller: Caller) -> None:
+    """Split a quorum read, and have all parts show one moment."""
+    parts = [
+        (replica_set, keys_at[at : at + _KEYS_A_READ])
+        for replica_set, keys_at in _group(router, spec, args).items()
+        for at in range(0, len(keys_at), _KEYS_A_READ)
+    ]
+    reads = [(replica_set, _part_args(spec, args, keys_at)) for replica_set, keys_at in parts]
+    waiter = caller.stall()
+
+    def answer(replies: list[bytes]) -> None:
+        waiter.done(_joined(spec, [keys_at for _, keys_at in parts], replies))
+
+    lanes = NO_LANES if caller.lanes is None else caller.lanes
+    DoubleRead(router, reads, caller.read_level, caller.resp, answer, lanes).start()
 
 
 def shortfall_of(replica_sets: Iterable[ReplicaSet], level: Level) -> str | None:

@@ -19,7 +19,13 @@ from trio_dynomite.commands.long_replies import Pieces
 from trio_dynomite.commands.spec import CommandSpec, Gather
 from trio_dynomite.coordinator.forwarding.group import Group
 from trio_dynomite.coordinator.replication.digest_read import Comparing, DigestRead, not_stored
-from trio_dynomite.coordinator.requests.internal_commands import COMPARE, INTERNAL, TRY_READING, VERSIONS
+from trio_dynomite.coordinator.requests.internal_commands import (
+    COMPARE,
+    INTERNAL,
+    TRY_READING,
+    VERSIONS,
+    WITH_DIGEST,
+)
 from trio_dynomite.coordinator.requests.request import ReplyTo, Request, over_limit
 from trio_dynomite.coordinator.requests.request_id import UNDONE
 from trio_dynomite.coordinator.requests.safe_levels import compare_keys
@@ -100,9 +106,22 @@ class QuorumRead(DigestRead):
             if self.compared:  # it has begun
                 self.comparing.replica.store.pin(new)
 
+    @property
+    def _is_for_client(self) -> bool:
+        """If not, it is an internal command such as PROBE, which must bring this node's copy up to date."""
+        return self.args[0] not in INTERNAL or self.spec is TRY_READING or self.spec is WITH_DIGEST
+
+    @property
+    def _may_be_torn(self) -> bool:
+        """Whether the reply could show a part of a write, unless other replicas have the same records.
+
+        Repairs bring keys one by one. Only the primary is sure to have the rest."""
+        is_joint = len(self.keys) > 1 and self._is_for_client and not is_error(self.reply)
+        return is_joint and not self.replica_set.is_ready
+
     def _is_hard_to_repair(self) -> bool:
-        """After each repair, it might find other keys."""
-        return self.has_found_keys or super()._is_hard_to_repair()
+        """After each repair, it might find other keys, or differ again."""
+        return self.has_found_keys or self._may_be_torn or super()._is_hard_to_repair()
 
     def _agreed(self) -> None:
         """If a transaction waits for this, the replicas must also have stored what they have. They
@@ -110,11 +129,16 @@ class QuorumRead(DigestRead):
         is_for_write = self.spec is COMPARE and self.level is Level.DC_EACH_SAFE_QUORUM
         if is_for_write and not self.is_outdated:
             self._send_committed([])
+        elif self.is_outdated and self._may_be_torn:
+            if self.has_asked_primary or (primary := self._reading_primary()) is None:
+                self._compare_again()
+            else:
+                self._ask_primary(primary)
         else:
             super()._agreed()
 
     def _sent_back(self, complete: bool) -> None:
-        if complete and self.has_new_keys:
+        if complete and (self.has_new_keys or self._may_be_torn):
             self._go_on()
         else:
             super()._sent_back(complete)
@@ -172,8 +196,7 @@ class QuorumRead(DigestRead):
 
     def leave_to_primary(self, primary: Peer) -> None:
         """Have the primary serve the read at the same level, unless that has failed before."""
-        # An internal command such as PROBE must bring this node's copy up to date.
-        if self.has_asked_primary or (self.args[0] in INTERNAL and self.spec is not TRY_READING):
+        if self.has_asked_primary or not self._is_for_client:
             self._repair()
         else:
             self._ask_primary(primary)

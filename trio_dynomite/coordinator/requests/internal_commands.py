@@ -26,7 +26,7 @@ from trio_dynomite.data.databases import name_of
 from trio_dynomite.data.effect import pack_record
 from trio_dynomite.data.uses import Use
 from trio_dynomite.errors import CommandError
-from trio_dynomite.protocol.replies import NULL_ARRAY, OK, array, bulk, error, integer
+from trio_dynomite.protocol.replies import NULL, NULL_ARRAY, OK, array, bulk, error, integer
 from trio_dynomite.storage.undo import Undo
 
 _encode = msgspec.msgpack.Encoder().encode
@@ -44,6 +44,7 @@ ON_TXN_COORDINATOR = (
     "ERR a script that borrows keys can list keys only if one node is primary for all keys: use only keys"
     " with the pattern's hash tag (with four racks or more, in EVAL_RO), or call KEYS or SCAN outside"
 )
+CROSS_SLOT = error("CROSSSLOT Keys in request don't hash to the same slot")
 _PASSED_MAX = 10_000
 
 
@@ -80,6 +81,19 @@ def _records(ks: Any, args: list[bytes]) -> bytes:
 
 def _probe(ks: Any, args: list[bytes]) -> bytes:
     return OK
+
+
+def _keys_of_read(args: list[bytes]) -> list[bytes]:
+    return _keys_within([b"", *args])
+
+
+def _with_digest(ks: Any, args: list[bytes]) -> bytes:
+    return integer(ks.store.digests_of([_keys_of_read(args)])[0]) + _run_all(ks, [args[1:]], may_write=False)
+
+
+def without_digest(reply: bytes) -> bytes:
+    """Return the read's own part of a reply to WITH_DIGEST."""
+    return reply.split(b"\r\n", 2)[2]
 
 
 def _as_user(ks: Any, args: list[bytes]) -> bytes:
@@ -223,11 +237,16 @@ def _transaction(ks: Any, args: list[bytes]) -> bytes:
     watched, commands = _decode(args[1])
     if any(has_changed(ks, key, seen) for key, seen in watched):
         return NULL_ARRAY[ks.resp]
+    return _run_all(ks, commands, may_write=True)
+
+
+def _run_all(ks: Any, commands: list[bytes | list[bytes]], *, may_write: bool) -> bytes:
+    """Return the array of their replies. An entry that is no list is a reply already."""
 
     def run(entry: bytes | list[bytes]) -> bytes:
         return entry if isinstance(entry, bytes) else _run(ks, entry)
 
-    native = ks.scripts and ks.scripts.native_calls(ks, True)
+    native = ks.scripts and ks.scripts.native_calls(ks, may_write)
     return native.run_all(ks, commands, run) if native else array([*map(run, commands)])
 
 
@@ -292,6 +311,10 @@ OWNED = _spec("\0owned", "write", _records, first=1, last=-1)
 """Like RECORDS, from the keys' primary."""
 PROBE = _spec("\0probe", "readonly", _probe, first=1, last=-1)
 """Does nothing. At a quorum level, its reply means that this node's copy of the keys is current."""
+WITH_DIGEST = _spec("\0with_digest", "readonly", _with_digest, keys_of=_keys_of_read)
+"""Arguments: a read. Replies with the digest of its records, and then an array with its own reply."""
+DIGEST = _spec("\0digest", "readonly", lambda ks, args: NULL[ks.resp])
+"""Ends a group of reads. If the native core runs all in one step, it replies with their records' digest."""
 TRANSACTION = _spec("\0transaction", "write", _transaction, keys_of=lambda args: args[2:])
 """Arguments: the packed transaction, then all of its keys."""
 AS = _spec("\0as", "write", _as_user, keys_of=_keys_within)
@@ -316,7 +339,7 @@ AWAIT = _spec("\0await", "write", _await, first=1, last=1)
 
 _SPECS = (VERSIONS, RECORDS, OWNED, PROBE, TRANSACTION, AS, IN, DROP, COMPARE, SPAN, TRY, TRY_READING, AWAIT)
 INTERNAL: Mapping[bytes, CommandSpec] = MappingProxyType(
-    {spec.name.encode(): spec for spec in (*_SPECS, KINDS, NEAR, MOVE, *MEMCACHED_SPECS)}
+    {spec.name.encode(): spec for spec in (*_SPECS, KINDS, NEAR, WITH_DIGEST, DIGEST, MOVE, *MEMCACHED_SPECS)}
 )
 
 

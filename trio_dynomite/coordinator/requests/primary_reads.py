@@ -3,7 +3,8 @@
 These are transactions that only read, read-only scripts with a user or database, and reads after WATCH. They
 run once, on the primary's copy, at the write level. If the read level promises more, the primaries first
 compare and repair their copies of the keys. They also do for a read-only script that the transaction
-coordinator may run, since its copies have only what has reached this datacenter.
+coordinator may run, since its copies have only what has reached this datacenter, and for commands
+such as SUNION that it runs.
 """
 
 from __future__ import annotations
@@ -12,6 +13,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from trio_dynomite.cluster.replication.batch import is_unknown
+from trio_dynomite.commands.spec import CommandSpec, Gather
 from trio_dynomite.coordinator.requests.internal_commands import VERSIONS, only_reads
 from trio_dynomite.coordinator.requests.request import ReplyTo, Request
 from trio_dynomite.coordinator.requests.router import ask
@@ -19,7 +21,6 @@ from trio_dynomite.model import Level
 from trio_dynomite.protocol.replies import error, is_error
 
 if TYPE_CHECKING:
-    from trio_dynomite.commands.spec import CommandSpec
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.requests.router import Router
 
@@ -37,6 +38,8 @@ def compares_first(
     is_everywhere = reads_everywhere(router, caller)
     if caller.write_level and not is_everywhere:
         return False
+    if is_everywhere and spec.gather is not Gather.NO and router.is_for_txn_coordinator(spec, args, caller):
+        return True
     if spec.write:
         return only_reads(spec, args) and bool(spec.keys(args))
     keys = spec.keys(args) if is_everywhere or caller.lanes.is_watching else ()

@@ -236,6 +236,11 @@ class ReplicaSet:
         return not self.remote
 
     @property
+    def has_only_committed(self) -> bool:
+        """Whether each quorum write in this node's copy is on a majority, because the primary has it, too."""
+        return self.serves and self.others_needed == 1 and not (self.is_primary or self.is_unresolved)
+
+    @property
     def primary_name(self) -> str:
         """The name of the primary; "" if it is this node, or if there is none."""
         return self.primary.name if self.primary is not None else ""

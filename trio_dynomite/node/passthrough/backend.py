@@ -20,8 +20,9 @@ from trio_dynomite.commands.memcached.specs import NAMES
 from trio_dynomite.commands.spec import CommandSpec, Routing
 from trio_dynomite.coordinator.all_keys import keyspace_commands
 from trio_dynomite.coordinator.multi_key import scatter
-from trio_dynomite.coordinator.multi_key.atomic import CROSS_SLOT, reads_more_keys
+from trio_dynomite.coordinator.multi_key.atomic import reads_more_keys
 from trio_dynomite.coordinator.requests.backend import Backend
+from trio_dynomite.coordinator.requests.internal_commands import CROSS_SLOT
 from trio_dynomite.coordinator.requests.request import made
 from trio_dynomite.coordinator.routing.levels import VERIFIED
 from trio_dynomite.data.effect import REQUEST

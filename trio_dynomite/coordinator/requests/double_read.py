@@ -1,0 +1,112 @@
+"""Quorum reads on several replica sets that show one moment, usually without locks.
+
+All reads run twice, each with the digest of its records, and the second round begins when the first has
+ended. A quorum read waits for locked keys, and sees all that was committed before it began. A write changes
+the digest, even if it restores the value or deletes a key again. So if both rounds agree, all records were
+current between them, whichever nodes have answered. Otherwise, the transaction coordinator runs the reads.
+
+`forwarding/joint_reads.py` does the same for the native core.
+
+Source: the "double collect" in Afek and others, "Atomic Snapshots of Shared Memory", 1993.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+from typing import TYPE_CHECKING
+
+from attrs import define, field
+
+from trio_dynomite.commands.table import lookup
+from trio_dynomite.coordinator.requests import primary_reads
+from trio_dynomite.coordinator.requests.internal_commands import (
+    CROSS_SLOT,
+    TRANSACTION,
+    WITH_DIGEST,
+    pack_transaction,
+    without_digest,
+)
+from trio_dynomite.coordinator.requests.lanes import NO_LANES, Lanes
+from trio_dynomite.coordinator.requests.request import ReplyTo, Request
+from trio_dynomite.protocol.arrays import elements
+from trio_dynomite.protocol.replies import is_error
+
+if TYPE_CHECKING:
+    from trio_dynomite.coordinator.requests.router import Router
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
+    from trio_dynomite.model import Level
+
+_NO_DIGEST = (CROSS_SLOT, b"-ERR unknown command")
+"""The ring has changed, or the node is of 0.5.0."""
+
+
+@define(eq=False)
+class DoubleRead:
+    """Some reads of one client. Its next requests must wait for their replies."""
+
+    router: Router
+    reads: list[tuple[ReplicaSet, list[bytes]]]
+    """Each with the replica set of all its keys."""
+    level: Level
+    resp: int
+    then: Callable[[list[bytes]], None]
+    """Gets a reply for each read."""
+    lanes: Lanes = NO_LANES
+    """Those of the client, if earlier requests may be under way."""
+    _first: list[bytes] | None = field(default=None, init=False)
+    _replies: list[bytes] = field(init=False)
+    _missing: int = field(init=False)
+
+    def start(self) -> None:
+        """Run a round."""
+        self._replies, self._missing = [b""] * len(self.reads), len(self.reads)
+        for at, (replica_set, read) in enumerate(self.reads):
+            args = [WITH_DIGEST.name.encode(), *read]
+            waiter = ReplyTo(partial(self._replied, at))
+            request = Request(WITH_DIGEST, args, self.level, self.level, self.resp, self.lanes, waiter)
+            if replica_set.is_retired:
+                reply = self.router.submit(WITH_DIGEST, args, request)
+            else:
+                reply = self.router.submit_to(replica_set, WITH_DIGEST, args, request)
+            if reply is not None:
+                waiter.done(reply)
+
+    def _replied(self, at: int, reply: bytes) -> None:
+        self._replies[at] = reply
+        self._missing -= 1
+        if not self._missing:
+            self._end_round(self._replies)
+
+    def _end_round(self, replies: list[bytes]) -> None:
+        errors = [reply for reply in replies if is_error(reply)]
+        if failures := [error for error in errors if not error.startswith(_NO_DIGEST)]:
+            self._answer(failures[0])
+        elif not errors and self._first is None:
+            self._first = replies
+            self.start()
+        elif replies == self._first:
+            self.then([without_digest(reply) for reply in replies])
+        else:
+            self._lock()
+
+    def _lock(self) -> None:
+        """Run the reads as a transaction. That sees only what the primaries of this datacenter have."""
+        router, reads = self.router, [read for _, read in self.reads]
+        keys = [*{key: None for read in reads for key in lookup(read).keys(read)}]
+        args = [TRANSACTION.name.encode(), pack_transaction([], [*reads]), *keys]
+        waiter = ReplyTo(self._answer)
+        request = Request(TRANSACTION, args, self.level, self.level, self.resp, NO_LANES, waiter)
+
+        def transact(failure: bytes | None = None) -> None:
+            if (reply := failure or router.submit_joint(TRANSACTION, args, request, b"")) is not None:
+                waiter.done(reply)
+
+        if primary_reads.reads_everywhere(router, request):
+            primary_reads.compare(router, keys, self.level, transact)
+        else:
+            transact()
+
+    def _answer(self, reply: bytes) -> None:
+        """Pass on an error, or the reply to the transaction."""
+        self.then([reply] * len(self.reads) if is_error(reply) else elements(reply))
