@@ -10,7 +10,7 @@ import tomli
 
 from tests.fuzz.spoiling import fuzz, spoil
 from tests.unit.cli.migration.samples import LISTED, RACK, REDIS, REDIS_TLS, REDIS_TUNED, USERS
-from trio_dynomite.cli.migration.converting import converted
+from trio_dynomite.cli.migration.converting import converted, write_secrets
 from trio_dynomite.config.load import load
 from trio_dynomite.errors import ConfigError, ConfigProblem, MigrationError
 from trio_dynomite.membership.seeds import parse_seeds
@@ -24,6 +24,8 @@ engine = "memory"
 snapshot_every = "1m"
 [limits]
 max_memory = "100mb"
+[peers]
+secret = "sixteen or more letters"
 [access]
 requirepass = "secret"
 users = [{ name = "app", rules = "on >pass ~app:* +@read" }]
@@ -107,12 +109,14 @@ def test_a_damaged_override_gives_settings_or_mistakes(tmp_path: Path) -> None:
 )
 def test_conversion_gives_a_configuration_or_an_error(tmp_path: Path, name: str, text: str) -> None:
     source, target = tmp_path / name, tmp_path / "cluster.toml"
-    (tmp_path / "cluster.secret").write_text("s" * 32)
 
     def read(text: bytes) -> None:
         source.write_bytes(text)
         try:
             draft = converted(source, "host1")
+            for name in draft.files:
+                (tmp_path / name).unlink(missing_ok=True)
+            write_secrets(draft, tmp_path)
         except MigrationError:
             return
         target.write_text(draft.text(), encoding="utf-8")

@@ -74,8 +74,6 @@ def test_a_converted_redis_conf_starts_with_tls(tmp_path: Path, hold_ports: Hold
     done = run(tmp_path, "convert", "redis.conf")
     text = done.stdout.replace("= 8101\n", f"= {peer_port}\n").replace("= 22222\n", f"= {admin_port}\n")
     (tmp_path / "cluster.toml").write_text(text)
-    (make_secret,) = [line for line in done.stderr.splitlines() if line.startswith(" ")]
-    subprocess.run(["sh", "-c", make_secret], cwd=tmp_path, check=True)
     with started(tmp_path):
         assert run(tmp_path, "cli", "set", "a", "b").stdout == "OK\n"
         assert run(tmp_path, "cli", str(port), "get", "a").stdout == "b\n"

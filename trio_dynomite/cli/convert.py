@@ -11,7 +11,9 @@ _EXAMPLE = """
 Example:
   trio-dynomite convert /etc/dynomite/dynomite.yml > cluster.toml
 
-Exit codes: 0 done, 2 the file cannot be read or converted.
+Passwords and other secrets are not printed. They go into files in the current directory.
+
+Exit codes: 0 done, 2 the file cannot be read or converted, or a secret cannot be written.
 """
 
 
@@ -32,17 +34,18 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def run(options: Namespace) -> int:
     """Print it; returns the exit code."""
-    from trio_dynomite.cli.migration.converting import converted
+    from trio_dynomite.cli.migration.converting import converted, write_secrets
     from trio_dynomite.errors import MigrationError
 
     try:
         draft = converted(Path(options.file), options.host)
+        write_secrets(draft, Path())
     except MigrationError as error:
         sys.stderr.write(f"{error}\n")
         return 2
     if options.json:
         without = [{"line": line, "reason": reason} for line, reason in draft.without]
-        result = {"toml": draft.text(), "without": without, "todo": draft.todo}
+        result = {"toml": draft.text(), "without": without, "todo": draft.todo, "secrets": [*draft.files]}
         sys.stdout.write(json.dumps(result, indent=1) + "\n")
     else:
         sys.stdout.write(draft.text())

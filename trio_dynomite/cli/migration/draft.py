@@ -8,10 +8,11 @@ from typing import Any
 
 from attrs import define, field, frozen
 
+from trio_dynomite.access.passwords import HASH_MARK, hashed
 from trio_dynomite.config.load import KEYS
-from trio_dynomite.config.security import MAKE_SECRET
 
-_SECRET = "cluster.secret"
+PASSWORD_FILE = "cluster.password"
+_SECRET_FILE = "cluster.secret"
 _WIDTH = 110
 _UNKNOWN = "Check the unknown settings at the end of the result. Correct any typo, and convert again."
 
@@ -43,6 +44,8 @@ class Draft:
     """Steps that the user must take before the first start."""
     promises: dict[str, str] = field(factory=dict)
     """The values of Redis's parameters that promise safety."""
+    files: dict[str, str | None] = field(factory=dict, repr=False)
+    """The secrets that belong beside the file, by the name of their own. None stands for a random one."""
 
     def put(self, name: str, value: Any, why: str) -> None:
         """Set `section.key`, and replace an earlier value."""
@@ -50,12 +53,20 @@ class Draft:
         lines = [line for line in self.sections.get(section, []) if line.key != key]
         self.sections[section] = [*lines, Setting(key, value, why)]
 
-    def require_secret(self, why: str) -> None:
-        """Set `peers.secret` to a file that the user creates, so that no secret is printed."""
-        self.put("peers.secret", {"file": _SECRET}, why)
+    def in_file(self, name: str, secret: str | None = None) -> dict[str, str]:
+        """Return the value of a setting whose secret is in the file `name`, and so is not printed."""
+        self.files[name] = secret
+        return {"file": name}
+
+    def require_secret(self) -> None:
+        """Set `peers.secret` to a random one."""
+        self.put("peers.secret", self.in_file(_SECRET_FILE), "nodes without it cannot join")
+
+    def require_tls(self) -> None:
+        """Tell the user what clients need that came from other machines in plain text."""
         self.todo.append(
-            "Create the peer secret beside cluster.toml, and copy it to every machine:\n"
-            f"    (umask 077; {MAKE_SECRET} > {_SECRET})"
+            "Clients on other machines must use TLS. To allow plain text, set tls.ports = []. Otherwise, give"
+            " them the CA:\n    trio-dynomite certs ca > ca.pem"
         )
 
     def drop(self, line: str, why: str) -> None:
@@ -90,6 +101,13 @@ class Draft:
         for line, why in self.without:
             found.setdefault(why, []).append(line)
         return found
+
+
+def password_text(password: bytes) -> str:
+    """Return a password for its file: as it is, or its hash if it would be read back as another."""
+    text = password.decode(errors="surrogateescape")
+    is_plain = password and text.isprintable() and not password.startswith(HASH_MARK)
+    return text if is_plain else (HASH_MARK + hashed(password)).decode()
 
 
 def table(head: str, settings: list[Setting]) -> str:

@@ -6,16 +6,18 @@ seeds become nodes. Settings that the file does not contain for them are taken f
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Mapping
 from typing import Any
 
 from attrs import define
 
-from trio_dynomite.access.passwords import HASH_MARK, hashed
-from trio_dynomite.cli.migration.draft import Draft, Setting
+from trio_dynomite.cli.migration.draft import PASSWORD_FILE, Draft, Setting, password_text
 from trio_dynomite.cli.migration.plain_text import unknown, without_login
 from trio_dynomite.cli.migration.yaml_pool import Pool
 from trio_dynomite.config.addresses import is_loopback, is_wildcard
+from trio_dynomite.config.kinds import MEMCACHED, REDIS, ROCKSDB
+from trio_dynomite.config.secrets import ADMIN_TOKEN_FILE
 from trio_dynomite.config.security import ALL, DATACENTERS, NONE, RACKS
 from trio_dynomite.config.units import written_ms
 from trio_dynomite.errors import MigrationError
@@ -36,7 +38,7 @@ _REASONS: Mapping[str, str] = {
     "dyn_connections": _UNUSED,
     "gos_interval": "gossip finds a dead node within seconds; see [gossip]",
     "enable_gossip": "gossip is always on",
-    "pem_key_file": "each node has its own certificate and key; see [tls]",
+    "pem_key_file": "nodes make their own certificates from peers.secret; see [tls] for yours",
     "recon_key_file": _UNUSED,
     "recon_iv_file": _UNUSED,
     "env": "announce_host of each node is the address for the others",
@@ -54,10 +56,10 @@ _CONVERTED = (
     *("max_msgs", "data_store", "redis_requirepass", "secure_server_option"),
 )
 _LISTS = ("dyn_seeds", "servers", "tokens")
-_ENGINES = {"0": "redis", "1": "memcached"}
+_ENGINES = {None: ROCKSDB, "0": REDIS, "1": MEMCACHED}
 _SCOPES = {"none": NONE, "datacenter": DATACENTERS, "rack": RACKS, "all": ALL}
 _LEVELS = ("DC_ONE", "DC_QUORUM", "DC_SAFE_QUORUM", "DC_EACH_SAFE_QUORUM")
-_CLIENT, _PEER, _ADMIN = ("0.0.0.0", 8102), ("0.0.0.0", 8101), ("0.0.0.0", 22222)
+_CLIENT, _PEER, _ADMIN = ("0.0.0.0", 8102), ("0.0.0.0", 8101), ("", 22222)
 
 
 @define
@@ -101,13 +103,17 @@ class _Conversion:
         self._each("write_consistency", lambda value, line: self._level("write", value, line))
         self._each("timeout", lambda value, line: draft.put("timeouts.request", written_ms(value), line))
         self._each("max_msgs", lambda value, line: draft.put("limits.requests_in_flight", int(value), line))
-        if (engine := _ENGINES.get(pool.get("data_store", "0"))) is None:
+        if (engine := _ENGINES.get(pool.get("data_store"))) is None:
             raise self._refused("data_store")
-        draft.put("storage.engine", engine, self._line("data_store") or "data_store: 0, Dynomite's default")
+        draft.put("storage.engine", engine, self._line("data_store") or "no data_store")
         pool.pop("data_store", None)
         self._server(engine)
-        self._nodes()
+        nodes = self._nodes()
+        if engine != MEMCACHED:  # which has neither quorums by default nor homes
+            self._new_defaults(nodes)
         self._each("secure_server_option", self._security)
+        if draft.files:  # of a password or token, which a node without the secret would get around
+            draft.require_secret()
         for key in pool:
             if key in _REASONS:
                 draft.drop(self._line(key), _REASONS[key])
@@ -154,30 +160,45 @@ class _Conversion:
         self.draft.put(f"consistency.{to}", level, line)
 
     def _server(self, engine: str) -> None:
-        """Note that each node starts its own server. Dynomite's may be too old, and is needed until the copy
-        is done."""
+        """Note that each node has its own storage. Dynomite's server may be too old, and is needed until the
+        copy is done."""
         for server in self._list("servers"):
             server = without_login(server.partition(" ")[0])
-            address = server.rpartition(":")[0]
-            copy = f"`trio-dynomite import {address}` copies the data of the old one"
-            why = "memcached" if engine == "memcached" else "Redis or Valkey"
-            more = "" if engine == "memcached" else f"; {copy}, or keep using it (docs/from-dynomite.md)"
-            self.draft.drop(f"servers: {server}", f"the node starts its own {why}{more}")
+            why = "the node has its own storage"
+            if engine != MEMCACHED:
+                why += (
+                    f"; `trio-dynomite import {server.rpartition(':')[0]}` copies the data of this server, or"
+                    " keep using it (docs/from-dynomite.md)"
+                )
+            self.draft.drop(f"servers: {server}", why)
         if password := self.pool.pop("redis_requirepass", None):
-            self.draft.put(
-                "access.requirepass",
-                (HASH_MARK + hashed(str(password).encode())).decode(),
-                "redis_requirepass",
+            file = self.draft.in_file(PASSWORD_FILE, password_text(password.encode()))
+            self.draft.put("access.requirepass", file, "redis_requirepass")
+
+    def _new_defaults(self, nodes: list[_Other]) -> None:
+        """Tell the user where the defaults need nodes that Dynomite's did not."""
+        draft = self.draft
+        racks = Counter([datacenter for datacenter, _ in {(node.datacenter, node.rack) for node in nodes}])
+        if 2 in racks.values() and len(draft.sections.get("consistency", [])) < 2:
+            draft.todo.append(
+                "Add a third rack. The default level is DC_QUORUM, at which a datacenter with two racks stops"
+                ' when either fails. Or set consistency.read and consistency.write to "DC_ONE".'
+            )
+        if len(racks) > 1:
+            home = nodes[0].datacenter
+            draft.put("homes.default", home, "the first datacenter")
+            draft.todo.append(
+                f"Check homes.default: all writes go to {home}, so that none overwrites a concurrent one."
+                ' With "none", each datacenter writes by itself, as in Dynomite (docs/datacenters.md).'
             )
 
-    def _nodes(self) -> None:
-        """Add this node and its seeds, in the same order for the files of all nodes."""
+    def _nodes(self) -> list[_Other]:
+        """Add this node and its seeds, in the same order for the files of all nodes, and return them."""
+        has_listen = "listen" in self.pool
         client, peer = self._address("listen", _CLIENT), self._address("dyn_listen", _PEER)
         if is_wildcard(peer[0]) and not (is_wildcard(client[0]) or is_loopback(client[0])):
             peer = client[0], peer[1]  # a node has one address for both
-        admin = self._address("stats_listen", _ADMIN)
-        if admin[0]:
-            self.draft.put("admin.host", admin[0], "the host in stats_listen")
+        admin_port = self._admin()
         is_open = is_wildcard(peer[0]) or is_wildcard(client[0])
         try:
             tokens = _tokens(self.pool.pop("tokens", ""))
@@ -191,8 +212,8 @@ class _Conversion:
             tokens,
         )
         self._provider()
-        nodes = [own, *self._seeds()]
-        for number, node in enumerate(sorted(nodes, key=_place), 1):
+        nodes = sorted([own, *self._seeds()], key=_place)
+        for number, node in enumerate(nodes, 1):
             # Nodes on the same machine need different ports, with the same distance as between their peer
             # ports.
             above = node.port - own.port if node.host == own.host else 0
@@ -214,23 +235,42 @@ class _Conversion:
                 )
             )
             settings.append(Setting("peer_port", node.port, ""))
-            settings.append(Setting("admin_port", admin[1] + above, ""))
+            settings.append(Setting("admin_port", admin_port + above, ""))
             self.draft.nodes.append(settings)
         if is_open or not all(is_loopback(node.host) for node in nodes):
-            self._protect(client[0], "0.0.0.0" if is_open else own.host)
+            self._protect(has_listen and (is_wildcard(client[0]) or client[0] == own.host))
+        return nodes
 
-    def _protect(self, before: str, now: str) -> None:
-        """Let clients in without a password, unless they come from more places than before."""
-        if "access" in self.draft.sections:
-            return
-        if is_wildcard(before) or before == now:
-            self.draft.put(
-                "access.allow_unprotected", True, "as in Dynomite; setting a password (requirepass) is safer"
+    def _admin(self) -> int:
+        """Convert the address of the admin port, and return its number."""
+        draft = self.draft
+        host, port = self._address("stats_listen", _ADMIN)
+        if host:
+            draft.put("admin.host", host, "the host in stats_listen")
+        if host and not is_loopback(host):
+            draft.put(
+                "admin.token", draft.in_file(ADMIN_TOKEN_FILE), "other machines can reach the admin port"
             )
+            draft.todo.append(
+                "From other machines, the admin port needs TLS and a token. For Dyno and exporters that have"
+                " neither, set tls.ports = [] and admin.open_reads = true."
+            )
+        return port
+
+    def _protect(self, was_as_open: bool) -> None:
+        """Protect nodes that other machines can reach. `was_as_open`: `listen` let in the same clients."""
+        draft = self.draft
+        draft.require_secret()
+        draft.require_tls()
+        if "access" in draft.sections:
+            return
+        if was_as_open:
+            draft.put("access.allow_unprotected", True, "listen, and no password; requirepass is safer")
         else:
-            self.draft.todo.append(
-                f"Set access.requirepass: Dynomite served clients only at {before}, but a node serves them at"
-                f" the same address as its peers, {now}."
+            draft.put("access.requirepass", draft.in_file(PASSWORD_FILE), "other machines can connect")
+            draft.todo.append(
+                f"Give clients the new password in {PASSWORD_FILE}. A node serves them at the same address as"
+                " its peers, which other machines can reach."
             )
 
     def _address(self, key: str, default: tuple[str, int]) -> tuple[str, int]:
@@ -251,7 +291,8 @@ class _Conversion:
         if provider in instead:
             self.draft.drop(
                 line,
-                f"this file lists the nodes; or set cluster.seeds = {instead[provider]} to look them up",
+                f"this file lists the nodes; or set cluster.seeds = {instead[provider]} to look them up, and"
+                " with several datacenters the same homes.default in all files",
             )
         elif line:
             self.draft.drop(line, "this file lists the nodes")
@@ -273,18 +314,9 @@ class _Conversion:
         draft, scope = self.draft, _SCOPES.get(str(value).lower())
         if scope is None:
             raise ValueError
-        if scope == NONE:
-            draft.drop(
-                line, "plain text is the default; on an untrusted network, set peers.secret and peers.tls"
-            )
-            return
         draft.put("peers.tls", scope, line)
-        draft.require_secret("peers.tls needs it")
-        draft.put("admin.open_reads", True, "as in Dynomite; admin.token instead of this line is safer")
-        draft.todo.append(
-            "Create certificates, and copy certs/ca.pem and each node's two files to its machine:\n"
-            "    trio-dynomite certs init && trio-dynomite certs node"
-        )
+        if scope != NONE:
+            draft.require_secret()
 
 
 def _place(node: _Other) -> tuple[str, str, list[int], str, int]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
+from itertools import takewhile
 from pathlib import PurePath
 from shlex import join
 from typing import TypeVar
@@ -13,7 +14,7 @@ from attrs import define, evolve, field
 
 from trio_dynomite.cli.migration import redis_users
 from trio_dynomite.cli.migration.draft import Draft, Setting, table
-from trio_dynomite.cli.migration.plain_text import unknown
+from trio_dynomite.cli.migration.plain_text import is_secret, unknown
 from trio_dynomite.cli.migration.redis_lines import Configuration, Line
 from trio_dynomite.cli.migration.redis_reasons import NAMES, REASONS, reason_of
 from trio_dynomite.commands.data_types import DATA_TYPES
@@ -22,6 +23,7 @@ from trio_dynomite.config import kinds
 from trio_dynomite.config.addresses import is_loopback, is_wildcard
 from trio_dynomite.config.observing import EVENT_CLASSES
 from trio_dynomite.config.security import ALL, NONE, OPTIONAL, REQUIRED
+from trio_dynomite.config.servers import NO_FILE
 from trio_dynomite.config.settings import Timeouts
 from trio_dynomite.config.units import written_ms, written_size
 from trio_dynomite.errors import MigrationError
@@ -176,9 +178,11 @@ class _Conversion:
         self._scripts()
         self._node(default)
         self._tls()
+        if draft.files or draft.users:  # a node without the secret would get around their passwords
+            draft.require_secret()
         self._promises()
         for line in self.found.values():
-            draft.drop(line.shown, "TLS is off for these connections")
+            draft.drop(line.shown, "it sets up no TLS in Redis; nodes use TLS between machines by default")
         return draft
 
     def _collect(self, line: Line) -> None:
@@ -245,42 +249,67 @@ class _Conversion:
                 )
 
     def _storage(self) -> None:
-        """Choose the storage: a Redis server if Redis kept an append-only file, otherwise memory."""
-        draft, appends = self.draft, self._is_yes("appendonly")
+        """Choose the storage: RocksDB, unless Redis had other modules, evicted keys, or saved nothing."""
+        draft, appends, saves = self.draft, self._is_yes("appendonly"), self._saves()
         append, sync = self.found.pop("appendonly", None), self.found.pop("appendfsync", None)
         when = _read(sync, partial(kinds.one_of, allowed=SYNCS)) if sync else ""
+        policy, modules = self.found.get("maxmemory-policy"), self._modules()
+        evicts = policy.shown if policy and policy.value.lower() != "noeviction" else ""
+        if sync and not appends:
+            draft.drop(sync.shown, "there is no append-only file")
+            draft.promises[sync.name], sync = when, None
+        when = "everysec" if when == "no" else when  # which would turn a storage server's file off
+        if modules or (evicts and appends):
+            why = "loadmodule" if modules else f"appendonly yes, and {evicts}"
+            draft.put("storage.engine", kinds.REDIS, f"{why}; the node starts a Redis or Valkey for its data")
+            if modules:
+                draft.put("redis.modules", modules, "loadmodule")
+            if sync:
+                draft.put("redis.append_only", when, sync.shown)
+            elif not (appends or saves):
+                draft.put("redis.append_only", NO_FILE, 'save ""')
+            for name, setting in _IN_SERVER.items():
+                self._put(name, setting, _SIMPLE[name][1])
+        elif evicts or not (appends or saves):
+            draft.put("storage.engine", kinds.MEMORY, evicts or 'save ""')
+            if saves:
+                every = min([seconds for _, seconds in saves])
+                draft.put("storage.snapshot_every", f"{every}s", "; ".join([shown for shown, _ in saves]))
+            return
+        else:
+            draft.put("storage.engine", kinds.ROCKSDB, append.shown if append and appends else "Redis saved")
+            if sync:
+                draft.put("rocksdb.durability", when, sync.shown)
+        for shown, _ in [save for save in saves if save is not _DEFAULT_SAVE]:
+            draft.drop(shown, "every write goes to disk")
+
+    def _saves(self) -> list[tuple[str, int]]:
+        """Return the lines that made Redis save, each with its interval."""
         saves = [(line.shown, _read(line, _shortest_interval)) for line in self.saves or []]
         saves += [_DEFAULT_SAVE] if self.saves is None else []
         # A node saves when it stops only if it has an interval for snapshots.
         for name in _AT_STOP:
             if name in self.found and "save" in self.found[name].value.lower().split():
                 saves.append((self.found.pop(name).shown, _RARELY_S))
+        return saves
+
+    def _modules(self) -> list[str]:
+        """Return the modules that a storage server must load, each with its arguments."""
         if all([_is_built_in(line) for line in self.modules]):  # others may need them
             for line in self.modules:
-                draft.drop(
-                    line.shown, _SOME_SEARCH if _is_search(line) else "nodes have the commands of this module"
+                why = _SOME_SEARCH if _is_search(line) else "nodes have the commands of this module"
+                self.draft.drop(line.shown, why)
+            return []
+        found = []
+        for line in self.modules:
+            file, *arguments = line.words
+            shown = [*takewhile(lambda word: not is_secret(word.lower()) and "@" not in word, arguments)]
+            if shown != arguments:
+                self.draft.todo.append(
+                    f"Add the other arguments of {line.place} to redis.modules. They may have a password."
                 )
-            self.modules.clear()
-        if appends or self.modules:
-            why = "appendonly yes" if appends else "loadmodule"
-            draft.put("storage.engine", "redis", f"{why}; the node starts a Redis or Valkey for its data")
-            # Here "no" turns the file off, and the server has no snapshots.
-            when = "always" if appends and when == "always" else "everysec" if appends or saves else "no"
-            draft.put("redis.append_only", when, sync.shown if sync else "")
-            if self.modules:
-                draft.put("redis.modules", [join(line.words) for line in self.modules], "loadmodule")
-            for name, setting in _IN_SERVER.items():
-                self._put(name, setting, _SIMPLE[name][1])
-            for shown, _ in [save for save in saves if save is not _DEFAULT_SAVE]:
-                draft.drop(shown, "the append-only file contains all data")
-            return
-        draft.put("storage.engine", "memory", append.shown if append else "appendonly no, the default")
-        if sync:
-            draft.drop(sync.shown, "there is no append-only file")
-            draft.promises[sync.name] = when
-        if saves:
-            every = min([seconds for _, seconds in saves])
-            draft.put("storage.snapshot_every", f"{every}s", "; ".join([shown for shown, _ in saves]))
+            found.append(join([file, *shown]))
+        return found
 
     def _port(self, name: str, default: int) -> int:
         return _read(self.found[name], _port) if name in self.found else default
@@ -314,7 +343,9 @@ class _Conversion:
         if outer and len(hosts) > 1 and not is_wildcard(host):
             draft.todo.append(f"A node listens at one address, {host}. Move the clients of the others to it.")
         if outer:
-            draft.require_secret("other machines can reach peer_port")
+            draft.require_secret()
+        if outer and not self._port("tls-port", 0):
+            draft.require_tls()
         if outer and is_open:
             draft.put("access.allow_unprotected", True, "protected-mode no, and no password")
         if protected:
@@ -325,7 +356,8 @@ class _Conversion:
     def _client_ports(self) -> list[Setting]:
         """Return the ports for clients. If Redis served only TLS, so does the node."""
         port, tls_port = self._port("port", 6379), self._port("tls-port", 0)
-        line = self.found.pop("port").shown if "port" in self.found else "the default"
+        stated = self.found.pop("port", None)
+        line = stated.shown if stated else "the default"
         if not tls_port:
             if not port:
                 self.draft.drop(line, REASONS["port"])
@@ -336,6 +368,8 @@ class _Conversion:
             "tls-auth-clients", "tls.client_certificates", lambda word: _CLIENT_CERTIFICATES[word.lower()]
         )
         if port:
+            if stated:
+                self.draft.put("tls.ports", [], f"{line}: plain text beside TLS")
             return [Setting("client_port", port, line), Setting("client_tls_port", tls_port, tls_line)]
         self.draft.put("tls.ports", ["client_port"], f"{line}: no plain text")
         return [Setting("client_port", tls_port, tls_line)]
@@ -345,14 +379,13 @@ class _Conversion:
         draft, found = self.draft, self.found
         peers = [name for name in _TLS_PEERS if self._is_yes(name)]
         if peers:
-            if "peers" not in draft.sections:
-                draft.require_secret("peers.tls needs it")
+            draft.require_secret()
             draft.put("peers.tls", ALL, "; ".join([found.pop(name).shown for name in peers]))
+        if peers or "tls" in draft.sections:
             draft.todo.append(
                 "Before you add nodes, give each a certificate for its name or host, valid for both server"
                 " and client authentication. {node} in tls.cert and tls.key stands for the node's name."
             )
-        if peers or "tls" in draft.sections:
             for name, setting in _TLS_FILES.items():
                 if name not in found:
                     draft.todo.append(f"Set {setting}: nodes need it for TLS, and there is no {name}.")

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from urllib.parse import quote
 
 from attrs import frozen
 
 from trio_dynomite.access.passwords import HASH_MARK, hashed
 from trio_dynomite.access.user import Draft as UserDraft
 from trio_dynomite.access.user import User, merged
-from trio_dynomite.cli.migration.draft import Draft, Setting
+from trio_dynomite.cli.migration.draft import PASSWORD_FILE, Draft, Setting, password_text
 from trio_dynomite.cli.migration.redis_lines import Line
 from trio_dynomite.commands.table import named
 from trio_dynomite.errors import CommandError
@@ -23,6 +24,7 @@ _CHOICES = {
 }
 _DEFAULT = "default"
 _OF_COMMANDS = (b"+", b"-")
+_WITHOUT_PASSWORDS = (b"nopass", b"resetpass", b"reset")
 _ALL = [b"~*", b"&*", b"+@all"]
 
 
@@ -62,14 +64,42 @@ def convert(draft: Draft, lines: Sequence[Line], unread: Sequence[Line]) -> Defa
     elif forbidden:
         users.setdefault(_DEFAULT, [b"on", b">" + password if password else b"nopass", *_ALL])
     elif password:
-        is_plain = _is_text(password) and not password.startswith(HASH_MARK)
-        draft.put("access.requirepass", (password if is_plain else HASH_MARK + hashed(password)).decode(), "")
+        draft.put("access.requirepass", draft.in_file(PASSWORD_FILE, password_text(password)), "requirepass")
     for name, rules in users.items():
         # A selector has rights of its own.
         limited = [b" ".join([rule[:-1], *forbidden]) + b")" if rule[:1] == b"(" else rule for rule in rules]
-        text = " ".join(map(_quoted, [*limited, *forbidden]))
-        draft.users.append([Setting("name", name, ""), Setting("rules", text, "user")])
+        draft.users.append(_user(draft, name, [*limited, *forbidden]))
     return _default(users[_DEFAULT]) if _DEFAULT in users else Default(True, not password)
+
+
+def _user(draft: Draft, name: str, rules: Sequence[bytes]) -> list[Setting]:
+    """The table of a user. It can name one file, so further passwords are hashes in its rules."""
+    rights, passwords = _split_passwords(rules)
+    rights += [b"#" + digest for digest in [*passwords][1:]]
+    settings = [Setting("name", name, ""), Setting("rules", " ".join(map(_quoted, rights)), "user")]
+    if passwords:
+        file = PASSWORD_FILE if name == _DEFAULT else f"cluster.{quote(bytes_of(name), safe='')}.password"
+        settings.append(Setting("password", draft.in_file(file, next(iter(passwords.values()))), ""))
+    return settings
+
+
+def _split_passwords(rules: Sequence[bytes]) -> tuple[list[bytes], dict[bytes, str]]:
+    """Return the rules that name no password, and the passwords that are valid at the end, by their hash."""
+    rights: list[bytes] = []
+    passwords: dict[bytes, str] = {}
+    for rule in rules:
+        mark, given = rule[:1], rule[1:]
+        digest = hashed(given) if mark in (b">", b"<") else given
+        if mark in (b">", b"#"):
+            passwords[digest] = password_text(given) if mark == b">" else (HASH_MARK + digest).decode()
+            rights = [one for one in rights if one.lower() != b"nopass"]  # also if it is removed again
+        elif mark in (b"<", b"!"):
+            passwords.pop(digest, None)
+        else:
+            rights.append(rule)
+            if rule.lower() in _WITHOUT_PASSWORDS:
+                passwords.clear()
+    return rights, passwords
 
 
 def _rules(line: Line, initial: list[bytes]) -> list[bytes]:
@@ -122,13 +152,9 @@ def _default(rules: Sequence[bytes]) -> Default:
     for rule in map(bytes.lower, rules):
         if rule in (b"on", b"off", b"reset"):
             is_on = rule == b"on"
-        if rule in (b"nopass", b"resetpass", b"reset") or rule.startswith((b">", b"#")):
+        if rule in _WITHOUT_PASSWORDS or rule.startswith((b">", b"#")):
             needs_none = rule == b"nopass"
     return Default(is_on, needs_none)
-
-
-def _is_text(data: bytes) -> bool:
-    return data.decode(errors="replace").encode() == data
 
 
 def _quoted(rule: bytes) -> str:

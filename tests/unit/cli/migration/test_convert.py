@@ -1,6 +1,8 @@
 """Every key of a dynomite.yml or redis.conf has its counterpart or a reason, and the result is right."""
 
+import json
 import os
+import tomllib
 from pathlib import Path
 from unittest.mock import Mock
 
@@ -10,14 +12,17 @@ import pytest
 from tests.servers import KINDS, connected, shared
 from tests.unit.cli.migration.samples import RACK, REDIS, REDIS_TLS
 from trio_dynomite.access import gate
+from trio_dynomite.access.passwords import hashed
 from trio_dynomite.access.users import Users
 from trio_dynomite.cli import command
 from trio_dynomite.cli.launch import command_line
-from trio_dynomite.cli.migration.converting import converted
+from trio_dynomite.cli.migration.converting import converted, write_secrets
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.config import Settings, load
 from trio_dynomite.errors import MigrationError
 from trio_dynomite.model import Level
+
+EVICTS = "maxmemory-policy allkeys-lru"
 
 
 def convert(tmp_path: Path, name: str, text: str) -> tuple[Settings, str]:
@@ -27,8 +32,7 @@ def convert(tmp_path: Path, name: str, text: str) -> tuple[Settings, str]:
     draft = converted(source, "db1.example.com")
     made = draft.text()
     assert not draft.open
-    if "> cluster.secret" in made:
-        (tmp_path / "cluster.secret").write_text("s" * 32)
+    write_secrets(draft, tmp_path)
     target.write_text(made, encoding="utf-8")
     return load(target, {}), made
 
@@ -50,17 +54,44 @@ def test_a_dynomite_yml_keeps_its_ring_its_levels_and_its_ports(tmp_path: Path) 
     ("option", "scope"), [("none", "none"), ("rack", "racks"), ("datacenter", "datacenters"), ("all", "all")]
 )
 def test_encrypted_connections_of_dynomite_stay_encrypted(tmp_path: Path, option: str, scope: str) -> None:
-    settings, text = convert(tmp_path, "dynomite.yml", RACK.replace(": datacenter", f": {option}"))
+    settings, _ = convert(tmp_path, "dynomite.yml", RACK.replace(": datacenter", f": {option}"))
     assert settings.peers.tls == scope
-    assert (settings.peers.secret is not None) == ("certs node" in text) == (scope != "none")
+    assert settings.peers.secret is not None
 
 
-def test_omitted_settings_get_the_defaults_of_dynomite(tmp_path: Path) -> None:
+def test_omitted_settings_keep_the_ring_and_ports_of_dynomite(tmp_path: Path) -> None:
     settings, _ = convert(tmp_path, "dynomite.yml", "dyn_o_mite:\n  listen: 0.0.0.0:8102\n  tokens: 5\n")
     assert (settings.cluster.partitioner, settings.cluster.hash_tag) == ("murmur", "")
     (node,) = settings.members
     assert (node.datacenter, node.rack, node.tokens) == ("localdc", "localrack", (5,))
     assert (node.host, node.client_port, node.peer_port) == ("db1.example.com", 8102, 8101)
+
+
+def test_omitted_settings_of_dynomite_get_the_safe_defaults(tmp_path: Path) -> None:
+    settings, text = convert(tmp_path, "dynomite.yml", "dyn_o_mite:\n  dyn_seeds: [db2:8101:r2:localdc:5]")
+    assert (settings.storage.engine, settings.rocksdb.durability) == ("rocksdb", "always")
+    assert (settings.consistency.read, settings.consistency.write) == (Level.DC_QUORUM, Level.DC_QUORUM)
+    assert (settings.peer_tls, settings.admin.host) == ("all", "127.0.0.1")
+    assert not users_of(settings).is_open
+    assert "TO DO: Add a third rack" in text
+    assert "TO DO: Clients on other machines must use TLS" in text
+    assert "tls" not in tomllib.loads(text)
+
+
+def test_the_admin_port_of_dynomite_gets_a_token(tmp_path: Path) -> None:
+    admin = convert(tmp_path, "dynomite.yml", RACK)[0].admin
+    assert (admin.host, admin.is_open) == ("0.0.0.0", False)
+    assert admin.token is not None
+
+
+@pytest.mark.parametrize(("store", "home", "level"), [(0, "east", Level.DC_QUORUM), (1, None, Level.DC_ONE)])
+@pytest.mark.parametrize(("own", "other"), [("east", "west"), ("west", "east")])
+def test_the_files_of_all_datacenters_give_the_same_home(
+    tmp_path: Path, own: str, other: str, store: int, home: str | None, level: Level
+) -> None:
+    text = f"dyn_o_mite:\n  datacenter: {own}\n  data_store: {store}\n  dyn_seeds: [db2:8101:r:{other}:5]"
+    settings, _ = convert(tmp_path, "dynomite.yml", text)
+    assert (settings.homes.default, settings.consistency.write) == (home, level)
 
 
 def test_an_invalid_seed_is_reported(tmp_path: Path) -> None:
@@ -123,8 +154,8 @@ def test_a_redis_conf_keeps_what_has_a_meaning(tmp_path: Path) -> None:
     assert text.count("perhaps a typo") == 1
 
 
-def test_an_append_only_file_asks_for_a_redis_below(tmp_path: Path) -> None:
-    settings, _ = convert(tmp_path, "redis.conf", "appendonly yes\nappendfsync always\nmaxmemory 100mb")
+def test_eviction_with_an_append_only_file_asks_for_a_redis_below(tmp_path: Path) -> None:
+    settings, _ = convert(tmp_path, "redis.conf", f"appendonly yes\nmaxmemory 100mb\n{EVICTS}")
     assert (settings.storage.engine, settings.redis.append_only) == ("redis", "always")
     assert (settings.redis.memory, settings.limits.max_memory) == (100 << 20, 0)
 
@@ -148,7 +179,17 @@ def test_an_append_only_file_asks_for_a_redis_below(tmp_path: Path) -> None:
 def test_conversion_admits_no_new_clients(tmp_path: Path, conf: str, host: str, is_open: bool) -> None:
     settings, _ = convert(tmp_path, "redis.conf", conf)
     assert (settings.nodes[0].host, settings.access.allow_unprotected) == (host, is_open)
-    assert (settings.peers.secret is None) == (host == "127.0.0.1")
+    assert (settings.peers.secret is None) == (host == "127.0.0.1" and "user" not in conf)
+
+
+@pytest.mark.parametrize(
+    ("conf", "allows_plain_text"), [("port 7000", False), (REDIS_TLS, False), (f"{REDIS_TLS}port 7000", True)]
+)
+def test_only_a_plain_port_beside_one_for_tls_allows_plain_text(
+    tmp_path: Path, conf: str, allows_plain_text: bool
+) -> None:
+    _, text = convert(tmp_path, "redis.conf", f"requirepass x\n{conf}")
+    assert tomllib.loads(text).get("tls", {}).get("ports") == ([] if allows_plain_text else None)
 
 
 @pytest.mark.parametrize(
@@ -166,7 +207,7 @@ def test_tls_of_redis_is_kept(
     settings, _ = convert(tmp_path, "redis.conf", REDIS_TLS + more)
     (node,), tls = settings.members, settings.tls
     assert (node.client_port, node.client_tls_port) == ports
-    assert (tls.client_certificates, settings.peers.tls) == (certificates, scope)
+    assert (tls.client_certificates, settings.peer_tls) == (certificates, scope)
     assert (tls.ca, tls.cert, tls.key) == (
         "/etc/redis/ca.crt",
         "/etc/redis/redis.crt",
@@ -197,7 +238,7 @@ def test_included_files_and_the_file_of_users_count(tmp_path: Path) -> None:
     conf = f"protected-mode no\ninclude {tmp_path}/more/*.conf\ninclude more/*.none\ndatabases 3"
     settings, _ = convert(tmp_path, "redis.conf", conf)
     assert (settings.nodes[0].client_port, settings.cluster.databases) == (7002, 3)
-    assert (settings.storage.engine, settings.access.allow_unprotected) == ("redis", False)
+    assert (settings.storage.engine, settings.access.allow_unprotected) == ("rocksdb", False)
     assert not users_of(settings).is_open
     assert users_of(settings).authenticate(b"shop", b"secret")
     with pytest.raises(MigrationError, match="includes itself"):
@@ -251,30 +292,39 @@ def test_renamed_commands_are_forbidden_to_all_users(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("conf", "every_s", "append_only"),
+    ("conf", "engine", "saves"),
     [
-        ("", 60, None),
-        ('save ""', 0, None),
-        ('save 5 1\nsave ""\nsave 900 1\nsave 30 5', 30, None),
-        ('save "900 1 300 10"', 300, None),
-        ('save ""\nshutdown-on-sigterm now save', 3600, None),
-        ("appendonly yes\nappendfsync no", 0, "everysec"),
-        ("appendonly YES\nappendfsync Always", 0, "always"),
-        ("loadmodule /a.so", 0, "everysec"),
-        ("loadmodule /opt/redis-stack/lib/rejson.so", 60, None),
-        ("loadmodule /usr/lib/valkey/libjson.so", 60, None),
-        ("loadmodule /rejson.so\nloadmodule /redisearch.so", 60, None),
-        ("loadmodule /usr/lib/valkey/libsearch.so", 60, None),
-        ("loadmodule /redisearch.so\nloadmodule /redisbloom.so", 0, "everysec"),
-        ('loadmodule /a.so\nsave ""', 0, "no"),
+        ("", "rocksdb", "always"),
+        ("save 900 1\nappendonly no\nappendfsync everysec", "rocksdb", "always"),
+        ("maxmemory 1gb\nmaxmemory-policy noeviction", "rocksdb", "always"),
+        ('appendonly yes\nsave ""', "rocksdb", "always"),
+        ("appendonly yes\nappendfsync everysec", "rocksdb", "everysec"),
+        ("appendonly yes\nappendfsync no", "rocksdb", "everysec"),
+        ("appendonly YES\nappendfsync Always", "rocksdb", "always"),
+        ('save ""', "memory", 0),
+        (f'{EVICTS}\nsave ""', "memory", 0),
+        (EVICTS, "memory", 60),
+        (f'{EVICTS}\nsave 5 1\nsave ""\nsave 900 1\nsave 30 5', "memory", 30),
+        (f'{EVICTS}\nsave "900 1 300 10"', "memory", 300),
+        (f'{EVICTS}\nsave ""\nshutdown-on-sigterm now save', "memory", 3600),
+        (f"{EVICTS}\nappendonly yes\nappendfsync no", "redis", "everysec"),
+        ("loadmodule /a.so", "redis", "always"),
+        ("loadmodule /opt/redis-stack/lib/rejson.so", "rocksdb", "always"),
+        ("loadmodule /usr/lib/valkey/libjson.so", "rocksdb", "always"),
+        ("loadmodule /rejson.so\nloadmodule /redisearch.so", "rocksdb", "always"),
+        ("loadmodule /usr/lib/valkey/libsearch.so", "rocksdb", "always"),
+        ("loadmodule /redisearch.so\nloadmodule /redisbloom.so", "redis", "always"),
+        ('loadmodule /a.so\nsave ""', "redis", "no"),
     ],
 )
-def test_data_is_at_least_as_durable(
-    tmp_path: Path, conf: str, every_s: int, append_only: str | None
-) -> None:
+def test_data_is_at_least_as_durable(tmp_path: Path, conf: str, engine: str, saves: str | int) -> None:
     settings, _ = convert(tmp_path, "redis.conf", conf)
-    assert settings.storage.snapshot_every == every_s
-    assert (settings.redis.append_only if settings.storage.engine == "redis" else None) == append_only
+    by_engine = {
+        "memory": settings.storage.snapshot_every,
+        "redis": settings.redis.append_only,
+        "rocksdb": settings.rocksdb.durability,
+    }
+    assert (settings.storage.engine, by_engine[engine]) == (engine, saves)
 
 
 @pytest.mark.parametrize(
@@ -288,16 +338,16 @@ def test_data_is_at_least_as_durable(
 def test_clients_of_dynomite_come_from_no_more_places(
     tmp_path: Path, listen: str, peers: str, is_open: bool
 ) -> None:
-    (tmp_path / "d.yml").write_text(f"dyn_o_mite:\n  listen: {listen}\n  dyn_listen: {peers}:8101")
-    text = converted(tmp_path / "d.yml", "db1").text()
-    assert ("\nallow_unprotected = true" in text) == is_open
-    assert not is_open or 'host = "10.0.0.1"' in text
+    settings, _ = convert(tmp_path, "d.yml", f"dyn_o_mite:\n  listen: {listen}\n  dyn_listen: {peers}:8101")
+    assert users_of(settings).is_open == is_open
+    assert not is_open or settings.nodes[0].host == "10.0.0.1"
 
 
 def test_comments_and_passwords_may_be_in_any_encoding(tmp_path: Path) -> None:
     (tmp_path / "redis.conf").write_bytes(b"# f\xfcr \xc2\x85 port 1\nrequirepass gr\xfcn\n")
-    (tmp_path / "cluster.toml").write_text(converted(tmp_path / "redis.conf", "db1").text())
-    (tmp_path / "cluster.secret").write_text("s" * 32)
+    draft = converted(tmp_path / "redis.conf", "db1")
+    (tmp_path / "cluster.toml").write_text(draft.text())
+    write_secrets(draft, tmp_path)
     settings = load(tmp_path / "cluster.toml", {})
     assert settings.nodes[0].client_port == 6379
     assert users_of(settings).authenticate(b"default", b"gr\xfcn")
@@ -305,8 +355,30 @@ def test_comments_and_passwords_may_be_in_any_encoding(tmp_path: Path) -> None:
     assert len(converted(tmp_path / "d.yml", "db1").nodes) == 3
 
 
-def test_a_password_can_have_any_character(tmp_path: Path) -> None:
-    assert convert(tmp_path, "redis.conf", "requirepass \N{KEY}\x7f")[0].access.requirepass
+@pytest.mark.parametrize("password", ["\N{KEY}\x7f", "a\r\n", " a ", "\ufeffa", "sha256:a", ""])
+def test_a_password_can_have_any_character(tmp_path: Path, password: str) -> None:
+    escaped = "".join([f"\\x{byte:02x}" for byte in password.encode()])
+    settings, _ = convert(tmp_path, "redis.conf", f'requirepass "{escaped}"\nuser ../a on ">{escaped}"')
+    assert users_of(settings).authenticate(b"default", password.encode())
+    assert users_of(settings).authenticate(b"../a", password.encode())
+
+
+@pytest.mark.parametrize(
+    ("rules", "valid"),
+    [
+        (">a >b", "ab"),
+        (">a >b <a", "b"),
+        (f"#{hashed(b'a').decode()} >b !{hashed(b'b').decode()}", "a"),
+        (">a resetpass >b", "b"),
+        (">a reset on >b", "b"),
+        (">a nopass", "abc"),
+        ("nopass >a", "a"),
+        ("nopass >a <a", ""),
+    ],
+)
+def test_a_user_has_the_passwords_that_its_rules_leave(tmp_path: Path, rules: str, valid: str) -> None:
+    users = users_of(convert(tmp_path, "redis.conf", f"user shop on {rules}")[0])
+    assert "".join([one for one in "abc" if users.authenticate(b"shop", one.encode())]) == valid
 
 
 @pytest.mark.parametrize("kind", KINDS)
@@ -329,3 +401,27 @@ def test_the_command_prints_it(tmp_path: Path, capsys: pytest.CaptureFixture[str
     assert "client_port = 7001" in capsys.readouterr().out
     assert command_line.run(["convert", str(tmp_path / "missing.conf")]) == 2
     assert "cannot be read" in capsys.readouterr().err
+
+
+def test_the_command_writes_secrets_for_their_owner_and_replaces_none(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    Path("redis.conf").write_text("requirepass sesame1\nuser shop on >sesame2")
+    assert command_line.run(["convert", "redis.conf", "--json"]) == 0
+    printed = capsys.readouterr().out
+    written = {name: Path(name).read_text() for name in json.loads(printed)["secrets"]}
+    assert written.keys() == {"cluster.password", "cluster.shop.password", "cluster.secret"}
+    assert written["cluster.password"] == "sesame1\n"
+    assert {Path(name).stat().st_mode & 0o777 for name in written} == {0o600}
+    assert not any(secret.strip() in printed for secret in written.values())
+
+    assert command_line.run(["convert", "redis.conf"]) == 0
+    capsys.readouterr()
+    Path("redis.conf").write_text("requirepass sesame3")
+    assert command_line.run(["convert", "redis.conf"]) == 2
+    assert capsys.readouterr() == (
+        "",
+        "cluster.password has another password. Move it away, or use another directory.\n",
+    )
+    assert {name: Path(name).read_text() for name in written} == written

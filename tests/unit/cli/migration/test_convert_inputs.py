@@ -15,14 +15,13 @@ SECRET = "opensesame"
 
 
 def remarks(tmp_path: Path, name: str, text: str) -> str:
-    """The comments of the result and the steps to take, or the error."""
+    """The result and the steps to take, or the error."""
     (tmp_path / name).write_text(text, encoding="utf-8")
     try:
         draft = converted(tmp_path / name, "db1")
     except MigrationError as error:
         return str(error)
-    comments = [line.partition("# ")[2] for line in draft.text().splitlines()]
-    return "\n".join([*comments, *draft.todo, *draft.open, str(draft.without)])
+    return "\n".join([draft.text(), *draft.todo, *draft.open, str(draft.without)])
 
 
 @pytest.mark.parametrize(
@@ -34,6 +33,7 @@ def remarks(tmp_path: Path, name: str, text: str) -> str:
         *["requirepass a {}", 'requirepass "{}', "requirepass\N{NO-BREAK SPACE}{}", "tls-{}"],
         *["user a on >{}", "user a on {}", "user a on >x {}", "user a on (>{} ~*)", "user a (~* >{}"],
         *["user >{} on", "usr a on >{}", "user a on <{}", "user a on #{}", "user a on >{} +unknown"],
+        *["user a on >x >{}", "user a on >{0} <{0}", "user default on >{}", "loadmodule /a.so u:{}@db"],
         *["rename-command CONFIG {}", "rename-comand CONFIG {}", "rename-command {}"],
         *["sentinel auth-pass main {}", "sentinel monitor main 10.0.0.1 6379 2\nrequirepass {}"],
         *["loadmodule /a.so PASSWORD {}", "replicaof redis://:{}@db 6379", "hash-seed {}"],
