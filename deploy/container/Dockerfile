@@ -1,6 +1,8 @@
 # One node in a container. From the top of the repository:
 #   docker build -f deploy/container/Dockerfile -t trio-dynomite .
-#   docker run -p 8102:8102 -p 127.0.0.1:22222:22222 -v data:/data -e REDIS_PASSWORD=secret trio-dynomite
+#   docker run --name db -p 8102:8102 -p 127.0.0.1:22222:22222 -v data:/data -e REDIS_PASSWORD=secret trio-dynomite
+# Clients need TLS. This prints their CA:
+#   docker exec db trio-dynomite certs ca /etc/trio-dynomite/cluster.toml
 ARG PYTHON=3.13
 FROM python:${PYTHON}-slim AS build
 # hadolint ignore=DL3008
@@ -16,7 +18,7 @@ RUN python -m venv /opt/trio-dynomite \
 
 FROM python:${PYTHON}-slim
 RUN useradd --system --uid 10001 --user-group --no-create-home trio-dynomite \
-    && install --directory --owner=10001 --group=10001 /data
+    && install --directory --mode=700 --owner=10001 --group=10001 /data
 COPY --from=build /opt/trio-dynomite /opt/trio-dynomite
 COPY deploy/container/cluster.toml /etc/trio-dynomite/cluster.toml
 ENV PATH=/opt/trio-dynomite/bin:$PATH

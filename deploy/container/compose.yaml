@@ -5,36 +5,48 @@
 # Only this machine reaches the published ports. Data stays in volumes; `down --volumes` deletes it.
 name: trio-dynomite
 
-x-node: &node
+x-image: &image
   image: trio-dynomite
   build:
     context: ../..
     dockerfile: deploy/container/Dockerfile
-  restart: unless-stopped
-  stop_grace_period: 15m # longer than timeouts.stop and the last snapshot
   read_only: true
   tmpfs: /tmp
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
 
+x-node: &node
+  <<: *image
+  restart: unless-stopped
+  stop_grace_period: 15m # longer than timeouts.stop and the last snapshot
+  depends_on:
+    secret: { condition: service_completed_successfully }
+
 services:
+  # Makes the peer secret once. At /data, its volume gets the image's user as its owner.
+  secret:
+    <<: *image
+    entrypoint: [sh, -c, "test -s cluster.secret || (umask 077; head -c 32 /dev/urandom | base64 > cluster.secret)"]
+    network_mode: none
+    volumes: ["secret:/data"]
   node1:
     <<: *node
     command: [/etc/trio-dynomite/racks.toml, --node, node1]
     ports: ["127.0.0.1:8102:8102", "127.0.0.1:18102:18102", "127.0.0.1:22222:22222"]
-    volumes: ["./racks.toml:/etc/trio-dynomite/racks.toml:ro", "node1:/data"]
+    volumes: ["./racks.toml:/etc/trio-dynomite/racks.toml:ro", "secret:/run/peers:ro", "node1:/data"]
   node2:
     <<: *node
     command: [/etc/trio-dynomite/racks.toml, --node, node2]
     ports: ["127.0.0.1:8202:8202", "127.0.0.1:18202:18202", "127.0.0.1:22322:22222"]
-    volumes: ["./racks.toml:/etc/trio-dynomite/racks.toml:ro", "node2:/data"]
+    volumes: ["./racks.toml:/etc/trio-dynomite/racks.toml:ro", "secret:/run/peers:ro", "node2:/data"]
   node3:
     <<: *node
     command: [/etc/trio-dynomite/racks.toml, --node, node3]
     ports: ["127.0.0.1:8302:8302", "127.0.0.1:18302:18302", "127.0.0.1:22422:22222"]
-    volumes: ["./racks.toml:/etc/trio-dynomite/racks.toml:ro", "node3:/data"]
+    volumes: ["./racks.toml:/etc/trio-dynomite/racks.toml:ro", "secret:/run/peers:ro", "node3:/data"]
 
 volumes:
+  secret:
   node1:
   node2:
   node3:

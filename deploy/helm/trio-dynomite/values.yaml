@@ -15,7 +15,7 @@ image:
 # read it back and would make new values each time, so they need a secret of yours.
 existingSecret: ""
 
-# A secret with ca.crt, tls.crt and tls.key, for `peers.tls` and `tls.ports` in `settings` (docs/containers.md).
+# A secret with ca.crt, tls.crt and tls.key (docs/containers.md). Left out: nodes make their own certificates.
 tlsSecret: ""
 
 # Further variables of the nodes, as in a pod's `env`: for passwords that `settings` name with `env`.
@@ -42,13 +42,12 @@ serviceMonitor:
   enabled: false
   interval: 15s
   labels: {} # those by which your Prometheus selects monitors
+  # A secret with the cluster's CA as ca.crt. Left out: tlsSecret; without that, Prometheus does not verify the nodes.
+  caSecret: ""
 
 # More of cluster.toml, by section; that file explains the values. They replace those that the chart would write.
 settings:
-  # With one node in each rack, this makes transactions on any keys cheapest: one node is primary for all keys.
-  # Nodes that differ in it refuse each other, so after the installation, use `trio-dynomite rebalance --primaries`.
-  # cluster:
-  #   primaries: one rack
+  # Levels and engine are stated for pods of 0.5.0, which read the same files during an upgrade, and have other defaults.
   consistency:
     read: DC_QUORUM
     write: DC_QUORUM

@@ -4,19 +4,23 @@ import json
 import re
 import shutil
 import subprocess
+import sys
 from pathlib import Path
 from typing import Any
 
 import pytest
 import yaml
 
+from tests import released
 from tests.needs import need
+from tests.unit.deploy.test_files import TOP, is_durable
 from trio_dynomite.config import Settings, load
 from trio_dynomite.membership.seeds import DnsSeeds
+from trio_dynomite.network.issuing import of_secret
 
 pytestmark = [pytest.mark.slow, pytest.mark.thorough]
 
-CHART = Path(__file__).parents[3] / "deploy" / "helm" / "trio-dynomite"
+CHART = TOP / "deploy" / "helm" / "trio-dynomite"
 
 
 def render(chart: Path = CHART, **values: Any) -> dict[str, Any]:
@@ -27,12 +31,96 @@ def render(chart: Path = CHART, **values: Any) -> dict[str, Any]:
     return {f"{one['kind']}/{one['metadata']['name']}": one for one in yaml.safe_load_all(done.stdout)}
 
 
-def settings_of(objects: dict[str, Any], folder: Path) -> Settings:
-    """The settings of the first pod, with the variables that it gets."""
+def container_of(objects: dict[str, Any], name: str = "StatefulSet/db-rack1") -> dict[str, Any]:
+    (container,) = objects[name]["spec"]["template"]["spec"]["containers"]
+    return dict(container)
+
+
+def variables_of(container: dict[str, Any]) -> dict[str, str]:
+    return {one["name"]: one.get("value", one["name"] * 2) for one in container["env"]}
+
+
+def file_of(objects: dict[str, Any], folder: Path) -> Path:
     path = folder / "cluster.toml"
     path.write_text(objects["ConfigMap/db"]["data"]["db-rack1-0.toml"], encoding="utf-8")
-    (container,) = objects["StatefulSet/db-rack1"]["spec"]["template"]["spec"]["containers"]
-    return load(path, {one["name"]: one["name"] * 2 for one in container["env"]})
+    return path
+
+
+def settings_of(objects: dict[str, Any], folder: Path) -> Settings:
+    """The settings of the first pod, with the variables that it gets."""
+    return load(file_of(objects, folder), variables_of(container_of(objects)))
+
+
+def test_the_defaults_are_durable_and_encrypted_for_the_names_of_the_services(tmp_path: Path) -> None:
+    settings = settings_of(render(), tmp_path)
+    assert is_durable(settings)
+    assert (settings.peer_tls, settings.tls.ports, settings.admin.is_open) == ("all", None, False)
+    assert {"db", "db.default", "db.default.svc.cluster.local", "db-nodes"} <= {*settings.tls.names}
+    more = settings_of(render(settings={"tls": {"names": ["db.example.com"]}}), tmp_path)
+    assert {*more.tls.names} == {*settings.tls.names, "db.example.com"}
+
+
+def test_the_command_in_the_notes_prints_the_ca_that_hooks_trust(tmp_path: Path) -> None:
+    command = [need("helm"), "install", "db", str(CHART), "--dry-run=client"]
+    notes = subprocess.run(command, capture_output=True, text=True, check=True).stdout.partition("NOTES:")[2]
+    assert "exec db-rack1-0 -- trio-dynomite certs ca /etc/trio-dynomite/db-rack1-0.toml > ca.pem" in notes
+
+    objects = render()
+    variables = variables_of(container_of(objects))
+    command = [sys.executable, "-m", "trio_dynomite", "certs", "ca", str(file_of(objects, tmp_path))]
+    done = subprocess.run(command, cwd=TOP, env=variables, capture_output=True, text=True, check=True)
+    assert done.stdout == of_secret(variables["TRIO_DYNOMITE__PEERS__SECRET"].encode())
+
+
+def upgrade_values() -> dict[str, Any]:
+    section = (TOP / "docs" / "containers.md").read_text(encoding="utf-8").partition("### Upgrade from")[2]
+    return dict(yaml.safe_load(section.partition("```yaml")[2].partition("```")[0]))
+
+
+def test_the_values_for_an_upgrade_keep_plain_text(tmp_path: Path) -> None:
+    objects = render(serviceMonitor={"enabled": True}, **upgrade_values())
+    settings = settings_of(objects, tmp_path)
+    assert (settings.peer_tls, settings.encrypts_gossip, settings.tls.ports) == ("none", False, ())
+    assert "scheme" not in objects["ServiceMonitor/db"]["spec"]["endpoints"][0]
+
+
+@pytest.mark.parametrize("has_values", [False, True])
+def test_a_pod_of_the_last_release_that_restarts_during_an_upgrade_keeps_its_storage_and_levels(
+    has_values: bool, tmp_path: Path
+) -> None:
+    """It reads the new file, but has its former variables."""
+    objects = render(**upgrade_values() if has_values else {})
+    variables = variables_of(container_of(objects))
+    variables.pop("TRIO_DYNOMITE__TLS__NAMES", None)
+    program = (
+        "import os, sys; from trio_dynomite.config import load; found = load(sys.argv[1], os.environ);"
+        " print(found.storage.engine, found.consistency.read.name, found.consistency.write.name)"
+    )
+    command = [sys.executable, "-c", program, str(file_of(objects, tmp_path))]
+    folder = released.code_of(released.LATEST)
+    done = subprocess.run(command, cwd=folder, env=variables, capture_output=True, text=True, check=False)
+    assert done.stdout == "rocksdb DC_QUORUM DC_QUORUM\n", done.stderr
+
+
+@pytest.mark.parametrize(
+    ("values", "secret"),
+    [({"tlsSecret": "mine"}, "mine"), ({"serviceMonitor": {"enabled": True, "caSecret": "ca"}}, "ca")],
+)
+def test_the_service_monitor_verifies_a_name_of_the_nodes(
+    values: dict[str, Any], secret: str, tmp_path: Path
+) -> None:
+    objects = render(**{"serviceMonitor": {"enabled": True}, **values})
+    (endpoint,) = objects["ServiceMonitor/db"]["spec"]["endpoints"]
+    names = settings_of(objects, tmp_path).tls.names or ["any.db-nodes.default.svc.cluster.local"]
+
+    assert endpoint["scheme"] == "https"
+    assert endpoint["tlsConfig"].pop("serverName") in names
+    assert endpoint["tlsConfig"] == {"ca": {"secret": {"name": secret, "key": "ca.crt"}}}
+
+
+def test_helm_chart_refuses_an_admin_port_that_its_probes_cannot_reach() -> None:
+    with pytest.raises(AssertionError, match="has admin_port"):
+        render(settings={"tls": {"ports": ["admin_port"]}})
 
 
 def test_nested_settings_reach_the_node_and_replace_those_of_the_chart(tmp_path: Path) -> None:
@@ -80,8 +168,8 @@ def test_helm_chart_refuses_an_empty_setting_and_names_it() -> None:
         render(settings={"access": {"requirepass": ""}})
 
 
-def hooks(folder: Path, racks: int, pods: int) -> dict[str, list[str]]:
-    """The commands of each hook, in an upgrade from so many racks and pods to two racks of two."""
+def resized(folder: Path, racks: int, pods: int, **values: Any) -> dict[str, Any]:
+    """The objects of an upgrade from so many racks and pods to two racks of two."""
     labels = {"app.kubernetes.io/name": "trio-dynomite"}
     items = [
         {
@@ -98,11 +186,16 @@ def hooks(folder: Path, racks: int, pods: int) -> dict[str, list[str]]:
     text = helpers.read_text(encoding="utf-8")
     lookup = 'lookup "apps/v1" "StatefulSet" .Release.Namespace ""'
     helpers.write_text(text.replace(lookup, ".Values.found"), encoding="utf-8")
+    return render(folder / "chart", found={"items": items}, racks=2, nodesPerRack=2, **values)
+
+
+def hooks(folder: Path, racks: int, pods: int) -> dict[str, list[str]]:
+    """The commands of each hook."""
     found = {}
-    for job in render(folder / "chart", found={"items": items}, racks=2, nodesPerRack=2).values():
+    for job in resized(folder, racks, pods).values():
         if job["kind"] == "Job":
             command = job["spec"]["template"]["spec"]["containers"][0]["command"][-1]
-            steps = re.findall(r"trio-dynomite (.*?) --at db-rack1-0\.db-nodes\.", command)
+            steps = re.findall(r"trio-dynomite (.*?) --at https://db-rack1-0\.db-nodes\.", command)
             found[job["metadata"]["annotations"]["helm.sh/hook"]] = steps
     return found
 
@@ -124,6 +217,25 @@ def test_upgrade_moves_slots_before_scale_in_and_after_scale_out(
 ) -> None:
     found = hooks(tmp_path, racks, pods)
     assert found == {f"{when}-upgrade": steps for when, steps in expected.items()}
+
+
+@pytest.mark.parametrize(
+    ("values", "scheme", "options", "has_peer_secret"),
+    [
+        ({}, "https://", "", True),
+        ({"tlsSecret": "mine"}, "https://", " --ca /certs/ca.crt --cert /certs/tls.pem", False),
+        ({"settings": {"tls": {"ports": []}}}, "", "", False),
+        ({"tlsSecret": "mine", "settings": {"tls": {"ports": ["client_port"]}}}, "", "", False),
+    ],
+)
+def test_a_hook_has_what_it_needs_to_trust_the_admin_port(
+    values: dict[str, Any], scheme: str, options: str, has_peer_secret: bool, tmp_path: Path
+) -> None:
+    job = container_of(resized(tmp_path, 2, 1, **values), "Job/db-pre-resize")
+    at = job["command"][-1].partition(" --at ")[2]
+    assert at == f"{scheme}db-rack1-0.db-nodes.default.svc.cluster.local:22222{options}"
+    assert ("TRIO_DYNOMITE__PEERS__SECRET" in variables_of(job)) == has_peer_secret
+    assert job.get("volumeMounts") == ([{"name": "certs", "mountPath": "/certs"}] if options else None)
 
 
 def test_the_values_of_backups_reach_the_nodes(tmp_path: Path) -> None:

@@ -1,22 +1,26 @@
 """Ports, paths, options and settings in `deploy/` are those of the product. Others check the syntax."""
 
 import re
+import subprocess
 import tomllib
 from pathlib import Path
 
+import pytest
 import yaml
 
 from trio_dynomite import __version__
 from trio_dynomite.admin.health import ENDPOINTS
 from trio_dynomite.cli import _parsers
 from trio_dynomite.cli.launch import exits
+from trio_dynomite.cli.launch import proxy as launch_proxy
 from trio_dynomite.config import NodeSettings, Settings, load
 from trio_dynomite.config.load import KEYS
+from trio_dynomite.model import Level
 
 TOP = Path(__file__).parents[3]
 DEPLOY = TOP / "deploy"
 CONTAINER, CHART = DEPLOY / "container", DEPLOY / "helm" / "trio-dynomite"
-SECRETS = {"REDIS_PASSWORD": "secret", "TRIO_DYNOMITE_ADMIN_TOKEN": "token"}
+SECRETS = {"REDIS_PASSWORD": "secret"}
 PATHS = {endpoint.path for endpoint in ENDPOINTS}
 
 
@@ -28,6 +32,26 @@ def ports(settings: Settings, node: NodeSettings) -> set[int]:
     """All that a node listens at."""
     shard_port = next(member.shard_port for member in settings.members if member.name == node.name)
     return {node.client_port, shard_port, node.peer_port, node.admin_port}
+
+
+def is_durable(settings: Settings) -> bool:
+    levels = {settings.consistency.read, settings.consistency.write}
+    storage = settings.storage.engine, settings.rocksdb.durability
+    return (storage, levels) == (("rocksdb", "always"), {Level.DC_QUORUM})
+
+
+def test_image_is_durable_and_needs_tls_with_only_a_password() -> None:
+    settings = load(CONTAINER / "cluster.toml", SECRETS)
+    assert is_durable(settings)
+    assert (settings.tls.ports, settings.admin.is_open) == (None, False)
+
+
+def test_the_manuals_variables_change_the_settings_of_the_image() -> None:
+    manual = text(TOP / "docs" / "containers.md").partition("With a volume of")[0]
+    variables = dict(re.findall(r"-e (\w+)=([^ `]*)", manual))
+    settings = load(CONTAINER / "cluster.toml", variables)
+    assert (settings.tls.names, settings.tls.ports) == (("db", "db.example.com"), ())
+    assert settings.admin.token is not None
 
 
 def test_image_exposes_and_probes_the_configured_ports() -> None:
@@ -58,8 +82,36 @@ def test_dockerfile_copies_only_existing_files_of_the_build_context() -> None:
         assert source in sent
 
 
-def test_compose_publishes_the_ports_of_each_node() -> None:
-    settings = load(CONTAINER / "racks.toml", {})
+@pytest.fixture
+def compose_settings(tmp_path: Path) -> Settings:
+    """Those of a node, after the service `secret` has run in its volume."""
+    services = yaml.safe_load(text(CONTAINER / "compose.yaml"))["services"]
+    subprocess.run(services["secret"]["entrypoint"], cwd=tmp_path, check=True)
+    (folder,) = [one.split(":")[1] for one in services["node1"]["volumes"] if one.startswith("secret:")]
+    (tmp_path / "racks.toml").write_text(text(CONTAINER / "racks.toml").replace(folder, str(tmp_path)))
+    return load(tmp_path / "racks.toml", {})
+
+
+def test_compose_makes_a_private_peer_secret_once(compose_settings: Settings, tmp_path: Path) -> None:
+    services = yaml.safe_load(text(CONTAINER / "compose.yaml"))["services"]
+    subprocess.run(services.pop("secret")["entrypoint"], cwd=tmp_path, check=True)
+
+    assert load(tmp_path / "racks.toml", {}).peers.secret == compose_settings.peers.secret
+    assert (tmp_path / "cluster.secret").stat().st_mode & 0o777 == 0o600
+    for node in services.values():
+        assert node["depends_on"] == {"secret": {"condition": "service_completed_successfully"}}
+        assert node["volumes"][:2] == services["node1"]["volumes"][:2]
+
+
+def test_compose_is_durable_and_has_plain_text_only_for_this_machine(compose_settings: Settings) -> None:
+    services = yaml.safe_load(text(CONTAINER / "compose.yaml"))["services"].values()
+    assert is_durable(compose_settings)
+    assert (compose_settings.peer_tls, compose_settings.tls.ports) == ("all", ())
+    assert {port.partition(":")[0] for one in services for port in one.get("ports", [])} == {"127.0.0.1"}
+
+
+def test_compose_publishes_the_ports_of_each_node(compose_settings: Settings) -> None:
+    settings = compose_settings
     service_lines = r"^  (\w+):\n    <<: \*node\n(.*\n.*ports: .*)\n"
     services = re.findall(service_lines, text(CONTAINER / "compose.yaml"), re.MULTILINE)
     assert [name for name, _ in services] == [node.name for node in settings.nodes]
@@ -87,6 +139,7 @@ def test_helm_chart_config_loads_and_matches_the_ports_and_probes_of_its_pods(tm
     settings = load(path, variables)
     (node,) = settings.nodes
     assert settings.peers.secret
+    assert "optional" not in pods, "a pod without its secrets must not start"
 
     named = dict(re.findall(r"- name: (\w+)\n +containerPort: (\d+)", pods))
     assert {int(port) for port in named.values()} == ports(settings, node)
@@ -98,7 +151,7 @@ def test_helm_chart_config_loads_and_matches_the_ports_and_probes_of_its_pods(tm
 
 
 def test_deployment_files_leave_the_primaries_setting_unset() -> None:
-    """Nodes that differ in this setting refuse each other, so the files only offer it."""
+    """Nodes that differ in it refuse each other. Without it, a running cluster keeps what it has."""
     for path in (CONTAINER / "racks.toml", CHART / "values.yaml", CHART / "templates" / "config.yaml"):
         assert not re.search(r"^\s*primaries\b", text(path), re.MULTILINE), path
 
@@ -140,3 +193,13 @@ def test_the_unit_and_the_sidecar_of_the_proxy_match_its_command_line() -> None:
     assert options.admin_port == proxy["readinessProbe"]["httpGet"]["port"]
     assert proxy["image"].endswith(f":{__version__}")
     assert "peers" not in str(application)
+
+
+def test_the_sidecar_needs_only_its_variable_to_use_tls(monkeypatch: pytest.MonkeyPatch) -> None:
+    pod = yaml.safe_load(text(TOP / "examples" / "sidecar.yaml"))["spec"]["template"]["spec"]
+    (sidecar,) = pod["initContainers"]
+    for variable in sidecar["env"]:
+        monkeypatch.setenv(variable["name"], "s" * 32)
+    name, *typed = sidecar["args"]
+    settings = launch_proxy._load(_parsers.parser_of(name).parse_args(typed))
+    assert (settings.peer_tls, settings.tls.has_files, settings.admin.is_open) == ("all", False, False)

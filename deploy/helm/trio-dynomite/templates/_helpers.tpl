@@ -29,6 +29,21 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{ ternary "::" "0.0.0.0" (eq (toString .Values.ipv6) "true") }}
 {{- end }}
 
+{{- /* "true" if other pods need TLS on all ports, as they do without `tls.ports`; otherwise "". */ -}}
+{{- define "requiresTls" -}}
+{{- if kindIs "invalid" ((.Values.settings).tls).ports }}true{{ end }}
+{{- end }}
+
+{{- /* The names of both services, which the nodes' own certificates must have, and those of the user. */ -}}
+{{- define "tlsNames" -}}
+{{- $names := ((.Values.settings).tls).names | default list }}
+{{- range $service := list .Release.Name (printf "%s-nodes" .Release.Name) }}
+{{- $name := printf "%s.%s" $service $.Release.Namespace }}
+{{- $names = concat $names (list $service $name (printf "%s.svc" $name) (printf "%s.svc.%s" $name $.Values.clusterDomain)) }}
+{{- end }}
+{{- join "," $names }}
+{{- end }}
+
 {{- /* A value as TOML. Texts, numbers and booleans are written as in JSON; null leaves a key out. */ -}}
 {{- define "toml" -}}
 {{- $parts := list }}

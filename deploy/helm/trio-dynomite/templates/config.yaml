@@ -7,6 +7,9 @@
 {{- if hasKey $settings "nodes" }}
 {{- fail "settings.nodes: the chart writes the nodes; set racks and nodesPerRack" }}
 {{- end }}
+{{- if contains "admin_port" (toString ($settings.tls).ports) }}
+{{- fail "settings.tls.ports has admin_port, where probes use plain text: leave tls.ports out to require TLS for all else" }}
+{{- end }}
 {{- $cluster := $settings.cluster | default dict }}
 {{- $access := $settings.access | default dict }}
 {{- $storage := $settings.storage | default dict }}

@@ -16,6 +16,23 @@ spec:
     - port: admin
       path: /metrics
       interval: {{ .Values.serviceMonitor.interval | default "15s" }}
+      {{- if include "requiresTls" . }}
+      scheme: https
+      tlsConfig:
+        {{- with .Values.serviceMonitor.caSecret | default .Values.tlsSecret }}
+        ca:
+          secret: { name: {{ . }}, key: ca.crt }
+        # Prometheus connects to the addresses of pods, which no certificate has.
+        serverName: {{ $.Values.tlsSecret | empty | ternary "" "any." }}{{ include "domain" $ }}
+        {{- else }}
+        insecureSkipVerify: true # only the nodes can compute their CA
+        {{- end }}
+        {{- if eq (toString ((.Values.settings).tls).client_certificates) "required" }}
+        cert:
+          secret: { name: {{ .Values.tlsSecret }}, key: tls.crt }
+        keySecret: { name: {{ .Values.tlsSecret }}, key: tls.key }
+        {{- end }}
+      {{- end }}
       authorization:
         credentials:
           name: {{ include "secret" . }}

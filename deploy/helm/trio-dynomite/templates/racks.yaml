@@ -89,7 +89,6 @@ spec:
                 secretKeyRef:
                   name: {{ include "secret" $ }}
                   key: peers
-                  optional: true # a secret of the user's may lack it: then every pod can join
             {{- if ($.Values.serviceMonitor).enabled }}
             - name: VIEWER_TOKEN
               valueFrom:
@@ -104,6 +103,9 @@ spec:
             - { name: TRIO_DYNOMITE__TLS__CA, value: /certs/ca.crt }
             - { name: TRIO_DYNOMITE__TLS__CERT, value: /certs/tls.crt }
             - { name: TRIO_DYNOMITE__TLS__KEY, value: /certs/tls.key }
+            {{- else if not (deepEqual (($.Values.settings).tls).ports list) }}
+            # Not in the files, since pods of 0.5.0 read those during an upgrade, and refuse this setting.
+            - { name: TRIO_DYNOMITE__TLS__NAMES, value: {{ include "tlsNames" $ | quote }} }
             {{- end }}
           {{- with ($.Values.backup).existingSecret }}
           envFrom:

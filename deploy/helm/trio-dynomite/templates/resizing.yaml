@@ -21,7 +21,12 @@ hand their slots over. If that fails, the upgrade fails, and no pod stops.
 {{- end }}
 {{- end }}
 {{- $jobs := dict }}
-{{- $at := printf "--at %s-rack1-0.%s:22222" .Release.Name (include "domain" .) }}
+{{- $hasTls := include "requiresTls" . }}
+{{- $scheme := $hasTls | empty | ternary "" "https://" }}
+{{- $at := printf "--at %s%s-rack1-0.%s:22222" $scheme .Release.Name (include "domain" .) }}
+{{- if and $hasTls .Values.tlsSecret }}
+{{- $at = printf "%s --ca /certs/ca.crt --cert /certs/tls.pem" $at }}
+{{- end }}
 {{- if and $before (or $leaving $joining) }}
 {{- $steps := list (printf "trio-dynomite rebalance --adopt --no-wait %s" $at) }}
 {{- if $leaving }}
@@ -79,6 +84,13 @@ spec:
                 secretKeyRef:
                   name: {{ include "secret" $ }}
                   key: token
+            {{- if and $hasTls (not $.Values.tlsSecret) }}
+            - name: TRIO_DYNOMITE__PEERS__SECRET # the nodes' CA follows from it
+              valueFrom:
+                secretKeyRef:
+                  name: {{ include "secret" $ }}
+                  key: peers
+            {{- end }}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -87,4 +99,16 @@ spec:
           resources:
             requests: { cpu: 100m, memory: 128Mi }
             limits: { memory: 256Mi }
+      {{- if and $hasTls $.Values.tlsSecret }}
+          volumeMounts:
+            - { name: certs, mountPath: /certs }
+      volumes:
+        - name: certs
+          secret:
+            secretName: {{ $.Values.tlsSecret }}
+            items: # --cert finds the key of NAME.pem in NAME.key
+              - { key: ca.crt, path: ca.crt }
+              - { key: tls.crt, path: tls.pem }
+              - { key: tls.key, path: tls.key }
+      {{- end }}
 {{- end }}
