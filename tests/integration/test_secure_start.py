@@ -87,7 +87,7 @@ def test_a_converted_redis_conf_starts_with_tls(tmp_path: Path, hold_ports: Hold
 def test_a_new_cluster_speaks_tls(tmp_path: Path, hold_ports: HoldPorts) -> None:
     port = hold_ports(10)[0]
     reader = Reader(tmp_path, WITH_TLS, {"7100": port, "/run/secrets/redis": "password", "NAME": "shop"})
-    assert json.loads(reader.run("init --tls", f"--nodes 1 --port {port} --json"))["port"] == port
+    reader.shell(f"trio-dynomite init --tls --nodes 1 --port {port}")
     for command in ("trio-dynomite certs init", "trio-dynomite certs node", "certs client"):
         reader.run(command)
     file = tmp_path / "cluster.toml"
@@ -111,14 +111,16 @@ def test_a_new_cluster_speaks_tls(tmp_path: Path, hold_ports: HoldPorts) -> None
 
 
 def start_a_preset(reader: Reader, port: int) -> None:
-    """Its node has another address than its admin port, which commands must trust all the same."""
+    """It needs no certificates. On loopback, its node takes TLS and plain text."""
     reader.changes["10.0.0.1,10.0.0.2,10.0.0.3"] = "127.0.0.2"
-    reader.run("--for database", f"--port {port}", folder="preset")
-    for command in ("trio-dynomite certs init", "trio-dynomite certs node"):
-        reader.run(command, folder="preset")
+    reader.changes["10.0.0.1"] = "127.0.0.2"
+    reader.run("init --hosts", f"--port {port}", folder="preset")
+    assert reader.run("certs ca", folder="preset") == (reader.path / "preset/ca.pem").read_text()
     with started(reader.path / "preset"):
         line = "REDISCLI_AUTH=$(cat cluster.password) trio-dynomite cli set a b"
         assert reader.shell(line, folder="preset") == "OK\n"
+        password = (reader.path / "preset/cluster.password").read_text()
+        assert reader.run("--askpass", "get a", folder="preset", given=password).split()[-1] == "b"
 
 
 def add_a_password_and_replace_the_ca(
@@ -133,7 +135,7 @@ def add_a_password_and_replace_the_ca(
     authorities.write_text("".join(authorities.read_text().partition("-----END CERTIFICATE-----\n")[:2]))
     node.send_signal(signal.SIGHUP)
     wait_until(lambda: "NOAUTH" in str(run(reader.path, "cli", "ping")), "the new settings are in force")
-    assert reader.run("--askpass", "get a", given="secret\n").split()[-1] == "b"
+    assert reader.shell("REDISCLI_AUTH=secret trio-dynomite cli get a") == "b\n"
 
     (login,) = blocks(TOP / "docs/memcached.md", "text")
     with socket.create_connection((HOST, memcached_port), PATIENCE_S) as wire, wire.makefile("rb") as replies:

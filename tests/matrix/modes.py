@@ -37,6 +37,7 @@ def cluster_for(mode: Mode, release: Path | None) -> LocalCluster:
         sections["sentinel"] = {"names": [mode.master]}
     if mode.password:
         sections["access"] = {"requirepass": mode.password}
+        sections["peers"] = {"secret": "a secret of the matrix"}
     cluster = PatientCluster({"dc1": [2, 2, 2]}, sections)
     for node in cluster:
         node.password = mode.password

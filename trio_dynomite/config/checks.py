@@ -10,6 +10,7 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from importlib.util import find_spec
 from shlex import quote
 
+from trio_dynomite.access.words import DEFAULT
 from trio_dynomite.config import kinds
 from trio_dynomite.config.addresses import is_loopback, is_wildcard
 from trio_dynomite.config.gossip import Gossip
@@ -245,7 +246,8 @@ def why_secret(access: Access, nodes: Sequence[NodeSettings]) -> str:
     """Return why these nodes must be able to tell peers from strangers; "" if they need not."""
     if any([node.is_reachable for node in nodes]):
         return "other machines can reach the nodes"
-    return "clients need a password" if access.requirepass is not None or access.users else ""
+    restricts_default = any([name == DEFAULT for name, _ in access.definitions])
+    return "clients need a password" if restricts_default else ""
 
 
 def check_secret(peers: Peers, access: Access, cluster: Cluster, nodes: Numbered) -> Iterator[Problem]:

@@ -35,9 +35,6 @@ CA_FOR_CLIENTS = "ca.pem"
 HERE = ("localhost", "127.0.0.1", "::1")
 PLAIN_PEERS, PLAIN_CLIENTS, NO_SECRET = 'peers.tls = "none"', "tls.ports = []", "peers.strict = false"
 """The lines that allow plain text between nodes, plain text for clients, and nodes without the secret."""
-TLS_ONLY = (
-    "this port speaks TLS only: connect with TLS, and trust the CA that `trio-dynomite certs ca` prints"
-)
 
 
 class Use(enum.Enum):
@@ -100,10 +97,10 @@ class Tls:
         """Whether the operator has made the certificates."""
         return bool(self.ca)
 
-    def use(self, port: str, *, is_reachable: bool) -> Use:
-        """Return who needs TLS at one of `PORTS`, given whether other machines can reach that."""
+    def use(self, port: str, *, by_default: bool) -> Use:
+        """Return who needs TLS at one of `PORTS`, given whether that has TLS unless `ports` is set."""
         if self.ports is None:
-            return Use.BEYOND_LOOPBACK if is_reachable else Use.NEVER
+            return Use.BEYOND_LOOPBACK if by_default else Use.NEVER
         return Use.ALWAYS if port in self.ports else Use.NEVER
 
     def hosts_with(self, *hosts: str) -> list[str]:

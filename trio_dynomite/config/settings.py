@@ -312,8 +312,10 @@ class Settings:
 
     def tls_at(self, node: NodeSettings, port: str) -> Use:
         """Who needs TLS at a node's "client_port", or another of `security.PORTS`."""
-        is_reachable = not is_loopback(self.admin.host) if port == "admin_port" else node.is_reachable
-        return self.tls.use(port, is_reachable=is_reachable)
+        if port == "admin_port":
+            return self.tls.use(port, by_default=not is_loopback(self.admin.host))
+        # With certificates for its peers, a node on loopback can serve clients that are set up for others.
+        return self.tls.use(port, by_default=node.is_reachable or self.peer_tls != NONE)
 
     def is_reachable(self, name: str) -> bool:
         """Whether other machines can reach any port of node `name`."""

@@ -7,7 +7,6 @@ storage, so that the next run notices if that has lost data. With snapshots, it 
 
 from __future__ import annotations
 
-import os
 from contextlib import suppress
 from pathlib import Path
 
@@ -41,15 +40,16 @@ def read_last_run(folder: Path) -> LastRun | None:
 
 
 def is_before_default_tls(folder: Path) -> bool:
-    """Whether only versions before 0.6.0 have used a node's directory."""
-    return os.path.exists(folder / LAST_RUN) and not os.path.exists(folder / _SINCE_DEFAULT_TLS)
+    """Whether only versions before 0.6.0 have run in a node's directory. None has in a restored backup."""
+    last = read_last_run(folder)
+    has_run = last is not None and (last.state != BEHIND or last.write_counter > 0)
+    return has_run and not (folder / _SINCE_DEFAULT_TLS).exists()
 
 
 def write_last_run(folder: Path, engine: str, state: str, place: str = "", write_counter: int = 0) -> None:
     """Write the note. Raises OSError."""
     boot = boot_id() if state == WRITTEN else ""
     text = f"{engine} {state} {boot}\n{place}\n{write_counter or ''}"
-    (folder / _SINCE_DEFAULT_TLS).touch()
     write_whole(folder / LAST_RUN, [text.strip().encode() + b"\n"])
 
 
@@ -57,6 +57,7 @@ def update_last_run(folder: Path, engine: str, state: str, place: str, write_cou
     """Write the note if the directory exists. On a full disk, empty it: that needs no room, and means
     BEHIND."""
     try:
+        (folder / _SINCE_DEFAULT_TLS).touch()
         write_last_run(folder, engine, state, place, write_counter)
     except OSError:
         with suppress(OSError):

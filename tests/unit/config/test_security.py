@@ -78,7 +78,7 @@ def test_traffic_between_machines_is_encrypted_unless_the_file_says_otherwise(
     [
         PASSWORD + node("a") + node("b", 2000),
         PASSWORD + "cluster.seeds = []\n" + node("a"),
-        "[[access.users]]\nname = 'shop'\npassword = 'x'\n" + node("a") + node("b", 2000),
+        "[[access.users]]\nname = 'default'\npassword = 'x'\n" + node("a") + node("b", 2000),
         "access.allow_unprotected = true\n" + node("a") + node("b", host="10.0.0.2"),
     ],
 )
@@ -88,6 +88,11 @@ def test_cluster_with_something_to_protect_needs_a_secret_unless_it_is_being_int
     with pytest.raises(ConfigError, match=r"peers\.secret: missing.*/dev/urandom"):
         file.load(text)
     assert file.load(f"peers.strict = false\n{text}").peer_tls == "none"
+
+
+def test_loopback_of_a_cluster_with_tls_between_nodes_may_use_it_too(file: File) -> None:
+    settings = file.load(f"[peers]\ntls = 'all'\n{SECRET}\n" + node("a"))
+    assert settings.tls_at(settings.nodes[0], "client_port") is Use.BEYOND_LOOPBACK
 
 
 def test_single_node_needs_no_secret_and_serves_tls(file: File) -> None:

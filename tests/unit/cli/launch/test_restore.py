@@ -42,7 +42,7 @@ def test_restore_copies_the_newest_complete_backup_into_the_data_directory(
     backup.with_name("20261125T000000.000Z.tmp").mkdir()
     assert restore(tmp_path, "--node", "node1") == exits.CLEAN
     data = tmp_path / "data" / "node1"
-    assert {file.name for file in data.iterdir()} == {"CURRENT", "000004.sst", "last-run", "since-0.6"}
+    assert {file.name for file in data.iterdir()} == {"CURRENT", "000004.sst", "last-run"}
     assert (backup / "000004.sst").read_bytes() == b"a table"
     assert [path.name for path in data.parent.iterdir()] == ["node1"]
 
@@ -78,13 +78,7 @@ def test_restore_fills_an_empty_volume_in_place(tmp_path: Path) -> None:
     (data := tmp_path / "data" / "node1").joinpath("lost+found").mkdir(parents=True)
     inode = data.stat().st_ino
     assert restore(tmp_path, "--node", "node1") == exits.CLEAN
-    assert {file.name for file in data.iterdir()} == {
-        "CURRENT",
-        "000004.sst",
-        "last-run",
-        "since-0.6",
-        "lost+found",
-    }
+    assert {file.name for file in data.iterdir()} == {"CURRENT", "000004.sst", "last-run", "lost+found"}
     assert data.stat().st_ino == inode
 
 
