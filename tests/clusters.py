@@ -25,10 +25,10 @@ class PatientCluster(LocalCluster):
     def configure(self, sections: Sections) -> None:
         """Write `cluster.toml`, with `PATIENT` and `QUICK` where `sections` says nothing."""
         merged = overlaid(PATIENT, QUICK, sections)
-        if merged.get("storage", {}).get("engine") == "memcached":
+        if "homes" not in sections and len({node.datacenter for node in self}) == 1:
+            del merged["homes"]  # old releases do not know the section
+        if merged["storage"].get("engine") == "memcached":
             need("memcached")
-        # By default, backups go to the working directory, which is the checkout.
-        merged["rocksdb"].setdefault("backup_path", str(self.directory / "backups"))
         super().configure(merged)
 
     def start(self, timeout_s: float = PATIENCE_S) -> None:

@@ -10,6 +10,7 @@ from attrs import define, field
 
 from tests.clusters import PATIENT
 from trio_dynomite.testing.local import HOST, LocalNode, held_ports, wait_stable
+from trio_dynomite.testing.sections import quick_toml
 
 WARM_UP = "1s"
 
@@ -63,7 +64,8 @@ class SeededNodes:
             ),
             *lines,
         ]
-        (node.directory / "cluster.toml").write_text("\n".join(text) + "\n", encoding="utf-8")
+        file = quick_toml("\n".join(text) + "\n", node.directory / "data")
+        (node.directory / "cluster.toml").write_text(file, encoding="utf-8")
         return node
 
     def wait_joined(self, *names: str) -> None:

@@ -21,6 +21,7 @@ from trio_dynomite.node.process import NodeProcess
 from trio_dynomite.node.storage_session import managed_server
 from trio_dynomite.storage.snapshotter import Snapshotter
 from trio_dynomite.testing.local import HOST, PATIENCE_S, held_ports
+from trio_dynomite.testing.sections import quick_toml
 
 Cluster = Callable[..., Settings]
 
@@ -43,7 +44,7 @@ def cluster(tmp_path: Path) -> Iterator[Cluster]:
         for name, client_port, peer_port in zip(names, ports[::2], ports[1::2], strict=False):
             text += f'[[nodes]]\nname = "{name}"\nrack = "{name}"\n'
             text += f"client_port = {client_port}\npeer_port = {peer_port}\n"
-        (tmp_path / "cluster.toml").write_text(text)
+        (tmp_path / "cluster.toml").write_text(quick_toml(text, tmp_path / "data"))
         return load(tmp_path / "cluster.toml", env={})
 
     with held_ports(4) as ports:

@@ -77,7 +77,7 @@ def test_sighup_reloads_the_configuration(alone: LocalNode) -> None:
     assert "setting changed setting=limits.clients before=50 now=60" in told
     assert "setting not changed setting=limits.hints" in told
 
-    rewrite(alone, "[limits]", '[consistency]\nread = "DC_QUORUM"\n[limits]')
+    rewrite(alone, 'read = "DC_ONE"', 'read = "DC_QUORUM"')
     wait_logged(alone, "setting=consistency.read before=DC_ONE now=DC_QUORUM")
 
 

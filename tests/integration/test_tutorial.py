@@ -83,7 +83,7 @@ def shows(reader: Reader, line: str, shown: str) -> bool:
 def test_the_tutorial_prints_what_it_shows(tmp_path: Path, hold_ports: HoldPorts) -> None:
     port = hold_ports(30)[0]
     changes = {str(7100 + step): port + step for step in (0, 2, 10, 20)}
-    changes |= {"--for database": f"--for database --port {port}", "/home/you/tutorial": tmp_path}
+    changes |= {"dynomite init": f"dynomite init --port {port}", "/home/you/tutorial": tmp_path}
     reader = Reader(tmp_path, [TUTORIAL], changes)
     reader.environment |= {"COLUMNS": "80", "TRIO_DYNOMITE__TIMEOUTS__REQUEST": str(PATIENCE_S)}
     with ExitStack() as stack:

@@ -248,8 +248,8 @@ class LocalCluster:
     Args:
         layout: The number of nodes in each rack of each datacenter: `{"dc1": [1, 1, 1]}`.
         sections: Further sections of `cluster.toml`: `{"consistency": {"write": "DC_QUORUM"}}`.
-        directory: The directory for the configuration and the logs; by default a temporary one, which also
-            has the nodes' data unless `storage.path` is set.
+        directory: The directory for the configuration, the logs, and the nodes' data unless `storage.path`
+            is set; by default a temporary one.
         engines: The storage engine of each node, in order.
     """
 
@@ -261,7 +261,6 @@ class LocalCluster:
         engines: Sequence[str] = (),
     ) -> None:
         self._left_behind = ExitStack()
-        self._is_temporary = directory is None
         if directory is None:
             directory = Path(self._left_behind.enter_context(tempfile.TemporaryDirectory()))
         parent_fd, self._our_fd = os.pipe()
@@ -276,11 +275,9 @@ class LocalCluster:
 
     def configure(self, sections: Sections) -> None:
         """Write `cluster.toml`, which each node reads when it starts."""
-        if self._is_temporary:
-            storage = {"path": str(self.directory / "data"), **sections.get("storage", {})}
-            rocksdb = {"backup_path": str(self.directory / "backups"), **sections.get("rocksdb", {})}
-            sections = {**sections, "storage": storage, "rocksdb": rocksdb}
-        text = _toml(self.nodes.values(), sections)
+        storage = {"path": str(self.directory / "data"), **sections.get("storage", {})}
+        rocksdb = {"backup_path": str(self.directory / "backups"), **sections.get("rocksdb", {})}
+        text = _toml(self.nodes.values(), {**sections, "storage": storage, "rocksdb": rocksdb})
         (self.directory / "cluster.toml").write_text(text, encoding="utf-8")
 
     def __getitem__(self, name: str) -> LocalNode:

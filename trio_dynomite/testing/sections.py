@@ -1,5 +1,9 @@
 """Settings for the local clusters of tests and benchmarks."""
 
+from pathlib import Path
+
+import tomlkit
+
 from trio_dynomite.testing.local import Sections
 
 QUICK: Sections = {
@@ -21,3 +25,14 @@ def overlaid(*layers: Sections) -> dict[str, dict[str, object]]:
             both = {**merged.get(name, {}), **settings}
             merged[name] = {key: value for key, value in both.items() if value is not None}
     return merged
+
+
+def quick_toml(text: str, data: Path) -> str:
+    """A configuration with this `storage.path`, and the levels, engine and primaries of `QUICK`, where `text`
+    states none."""
+    document = tomlkit.parse(text)
+    for name in ("cluster", "consistency", "storage"):
+        for key, value in QUICK[name].items():
+            document.setdefault(name, {}).setdefault(key, value)
+    document.setdefault("storage", {}).setdefault("path", str(data))
+    return tomlkit.dumps(document)
