@@ -30,6 +30,7 @@ NOT_PURE = {
     "storage.users_file": "the users in a node's directory",
     "storage.rocksdb.backups": "the task that makes backups, and their directories",
     "storage.rocksdb.copying": "the task that makes the backups of a Redis",
+    "storage.rocksdb.from_snapshot": "the files of a snapshot that becomes a RocksDB",
     "storage.rocksdb.tidying": "the task that compacts what was deleted, in a thread",
     "storage.rocksdb.reading": "the threads that read records",
     "storage.rocksdb.name_lists": "the temporary file for the names of a huge slot",
