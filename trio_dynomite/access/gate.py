@@ -5,7 +5,7 @@ Source: `processCommand` in Valkey's `server.c`.
 
 from trio_dynomite.access.denial import Denial, Reason
 from trio_dynomite.access.touched import READ, WRITE
-from trio_dynomite.access.user import User
+from trio_dynomite.access.user import Readable, User
 from trio_dynomite.access.users import Users
 from trio_dynomite.commands.spec import CommandSpec
 
@@ -36,6 +36,11 @@ def acting(users: Users, user: User) -> User:
     return users.default if user is users.stranger and users.is_open else user
 
 
+def readable(users: Users, user: User, database: int) -> Readable | None:
+    """Return the keys of `database` that a session of `user` may list and hear of; None: all."""
+    return acting(users, user).readable(database)
+
+
 def denial(
     users: Users, user: User, spec: CommandSpec, args: list[bytes], database: int = 0
 ) -> Denial | None:
@@ -46,9 +51,10 @@ def denial(
 
 
 def _refused_pattern(user: User, spec: CommandSpec, args: list[bytes], database: int) -> Denial | None:
-    """Refuse patterns, which stand for keys that no request names, unless the user may use all keys."""
-    if spec.name == "debug" and args[1].upper() == b"POPULATE":
-        is_allowed = user.may_touch_every_key(spec, args, database, WRITE)
+    """Refuse what reaches keys that no request names, such as patterns, unless the user may use all keys."""
+    populates = spec.name == "debug" and args[1].upper() == b"POPULATE"
+    if populates or spec.name == "sync" or (spec.is_module and not spec.keys(args)):
+        is_allowed = user.may_touch_every_key(spec, args, database, WRITE if populates else READ)
         return None if is_allowed else Denial(Reason.KEY, user.name, spec.name, b"*")
     if spec.needs_every_key is None or user.may_touch_every_key(spec, args, database, READ):
         return None

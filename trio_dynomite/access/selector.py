@@ -15,8 +15,10 @@ from trio_dynomite.access.denial import Reason
 from trio_dynomite.access.touched import READ, WRITE, Key
 from trio_dynomite.commands.patterns import Glob, compile_glob
 from trio_dynomite.commands.spec import CommandSpec
+from trio_dynomite.commands.table import EVERY_SPEC
 
 _MARKS = {READ: b"%R~", WRITE: b"%W~", READ | WRITE: b"~"}
+_TELL_OF_KEYS = ("subscribe", "psubscribe", "client|tracking", "cluster|getkeysinslot", "pubsub|channels")
 
 
 class Lack(NamedTuple):
@@ -56,6 +58,11 @@ class Selector:
     @cached_property
     def _channel_globs(self) -> tuple[Glob, ...]:
         return tuple(map(compile_glob, self.channels or ()))
+
+    @cached_property
+    def _reads(self) -> bool:
+        specs = [EVERY_SPEC[name] for name in (*self.allowed, *self.first_arguments) if name in EVERY_SPEC]
+        return any(["read" in spec.categories or spec.name in _TELL_OF_KEYS for spec in specs])
 
     def words(self) -> list[bytes]:
         """Return the rules that turn a new selector into this one, as in ACL LIST."""
@@ -146,6 +153,10 @@ class Selector:
         """Whether every key may be accessed as `needs` says."""
         patterns = self.key_patterns
         return patterns is None or patterns.get(b"*", 0) & needs == needs
+
+    def shows_keys(self, database: int) -> bool:
+        """Whether its patterns apply to a command that reads keys of `database`, or tells of them."""
+        return self._reads and self.lets_select(database)
 
     def lets_select(self, database: int) -> bool:
         """Whether `database` may be used."""

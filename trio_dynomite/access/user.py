@@ -6,8 +6,8 @@ that a change immediately applies to all its sessions. Source: `ACLSetUser` in V
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
-from functools import cache
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from functools import cache, partial
 from itertools import chain
 
 from attrs import define, field
@@ -16,6 +16,7 @@ from trio_dynomite.access import rules, touched
 from trio_dynomite.access.denial import Denial
 from trio_dynomite.access.passwords import hashed, is_hash
 from trio_dynomite.access.selector import Lack, Selector
+from trio_dynomite.access.touched import READ
 from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.commands.table import EVERY_SPEC
 from trio_dynomite.errors import CommandError, ProtocolError
@@ -24,6 +25,8 @@ from trio_dynomite.protocol.replies import text_of
 
 Definition = list[list[bytes]]
 """The rules that turn a new user into this one: its flags and passwords, then the rules of each selector."""
+Readable = Callable[[bytes], bool]
+"""Whether a user may read a key."""
 
 _BAD_HASH = (
     "The password hash must be exactly 64 characters and contain only lowercase hexadecimal characters"
@@ -143,11 +146,19 @@ class User:
         """Whether this user may use `database`."""
         return any(selector.lets_select(database) for selector in self.selectors if selector.allowed)
 
-    def may_know_of(self, database: int, key: bytes) -> bool:
-        """Whether this user has any permission for a key."""
+    def may_read(self, database: int, key: bytes) -> bool:
+        """Whether this user may read a key, and so learn of it by listings and events."""
         return any(
-            selector.lets_select(database) and selector.lets_touch(key, 0) for selector in self.selectors
+            selector.shows_keys(database) and selector.lets_touch(key, READ) for selector in self.selectors
         )
+
+    def readable(self, database: int) -> Readable | None:
+        """Return `may_read` for a database; None if that is true of all its keys."""
+        if self.is_all or any(
+            [one.shows_keys(database) and one.lets_touch_every_key(READ) for one in self.selectors]
+        ):
+            return None
+        return partial(self.may_read, database)
 
 
 class Draft:

@@ -26,6 +26,7 @@ from trio_dynomite.protocol.arrays import elements
 from trio_dynomite.protocol.replies import NULL, array, bulk, integer, is_error
 
 if TYPE_CHECKING:
+    from trio_dynomite.access.user import Readable
     from trio_dynomite.coordinator.coordinator import Coordinator
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
@@ -52,6 +53,8 @@ class Listing:
     """The written keys that it may list; if it runs first, only those written before its place."""
     kinds: list[str | None] = field(factory=list)
     """Their types at its place; None for an absent key."""
+    is_filtered: bool = False
+    """Whether its user may read only some keys. Then no page of SCAN is sure to have one."""
     _scans: bool = False
     """RANDOMKEY has chosen one of `names`, so that SCAN must find others."""
 
@@ -60,7 +63,8 @@ class Listing:
         """The request that runs for it."""
         spec, args = self.request
         if self._scans:
-            args = [b"SCAN", b"0", b"COUNT", b"%d" % (len(self.names) + 1)]
+            count = b"%d" % (len(self.names) + 1)
+            args = [b"KEYS", b"*"] if self.is_filtered else [b"SCAN", b"0", b"COUNT", count]
             return lookup(args), args
         return spec, [*args, *self.names] if spec.lists is Lists.COUNT else args
 
@@ -86,7 +90,7 @@ class Listing:
         if spec.lists is Lists.ONE:
             if not (self._scans or reply in NULL):
                 return reply
-            found = elements(elements(reply)[1]) if self._scans else []
+            found = elements(reply if self.is_filtered else elements(reply)[1]) if self._scans else []
             keys = self._replaced(found, [*kinds], None) or [NULL[resp]]
             return keys[coordinator.keyspace.rng.randrange(len(keys))]
         (cursor, page), (pattern, _, wanted) = elements(reply), scan_options(args[2:])
@@ -145,6 +149,7 @@ def arrange(
     databases: list[int],
     number_of: NumberOf,
     share_for: Callable[[CommandSpec], Callable[[ReplicaSet], bool] | None],
+    readable_in: Callable[[int], Readable | None],
 ) -> Listings | None:
     """Choose an end for each listing. Return None if there is none, or the transaction must be divided."""
     places = [at for at, (spec, _) in enumerate(requests) if spec.routing is Routing.KEYSPACE]
@@ -166,7 +171,9 @@ def arrange(
         listed = [name for name in names if split(name)[0] == databases[at]]
         share = share_for(requests[at][0])
         listed = [name for name in listed if share is None or share(coordinator.table.of_key(name))]
-        moved[at] = Listing(requests[at], is_first, listed)
+        readable = None if requests[at][0].lists is Lists.COUNT else readable_in(databases[at])
+        listed = [name for name in listed if readable is None or readable(key_of(name))]
+        moved[at] = Listing(requests[at], is_first, listed, is_filtered=readable is not None)
     return Listings(moved)
 
 

@@ -263,13 +263,8 @@ def _about_the_node(server: Server, spec: CommandSpec, args: list[bytes], resp: 
             return bulk(args[1])
         case "info":
             return server.info_for_script(server, args, resp)
-        case _ if spec.lists and server.script_holds_locks:
-            copies, database = server.scripts.keyspace, server.scripts.calls.database
-            return list_locked(server.coordinator.walker.surveyor, copies, spec, args, database, resp)
         case _ if spec.lists:
-            return list_keys(
-                server.coordinator.walker.surveyor, spec, args, server.scripts.calls.database, resp
-            )
+            return _list(server, spec, args, resp)
         case "select":
             server.scripts.calls.database = server.databases.number_of(args[1])
             return OK
@@ -284,6 +279,17 @@ def _about_the_node(server: Server, spec: CommandSpec, args: list[bytes], resp: 
             _publish_later(server, [PublishToShard.name, args[1], args[2]])
             return integer(pubsub.receivers_of(PublishToShard(args[1], args[2])))
     raise CommandError(NOT_ALLOWED)
+
+
+def _list(server: Server, spec: CommandSpec, args: list[bytes], resp: int) -> bytes:
+    """Answer a listing in a script, with the keys that its user may read."""
+    keyspace, database = server.scripts.keyspace, server.scripts.calls.database
+    surveyor = server.coordinator.walker.surveyor
+    user = server.users.find(keyspace.user) if keyspace.user else None
+    readable = None if user is None else user.readable(database)
+    if server.script_holds_locks:
+        return list_locked(surveyor, keyspace, spec, args, database, resp, readable)
+    return list_keys(surveyor, spec, args, database, resp, readable)
 
 
 def _publish_later(server: Server, words: list[bytes]) -> None:

@@ -8,6 +8,7 @@ its own keys. Source: https://valkey.io/topics/notifications
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 from functools import cache, partial
 from typing import TYPE_CHECKING
@@ -35,6 +36,7 @@ if TYPE_CHECKING:
 NOTIFY = b"notify"
 """The topic under which all nodes share the classes that CONFIG SET enables (`links/broadcast.py`)."""
 
+_OF_KEY = re.compile(rb"__keyspace@([0-9]{1,10})__:(.*)", re.DOTALL)
 _CLASSES = "g$lshzxetdn"
 _ALL = frozenset("g$lshzxetd")
 _KNOWN = frozenset(EVENT_CLASSES)
@@ -60,6 +62,12 @@ _BY_NAME = {
     "new": "n",
 }
 """Those of other events, by their name up to a hyphen."""
+
+
+def key_of_channel(channel: bytes) -> tuple[int, bytes] | None:
+    """Return the database and the key whose events a channel has; None for other channels."""
+    found = _OF_KEY.fullmatch(channel)
+    return None if found is None else (int(found[1]), found[2])
 
 
 @cache
@@ -149,16 +157,16 @@ class Notifications:
 
     def _publish(self, event: bytes, name: bytes, letters: bytes) -> None:
         database, key = split(name)
-        only = partial(self._is_for, name, database)
+        only = partial(self._is_for, name, database, key)
         if b"K" in letters:
             self.pubsub.publish(b"__keyspace@%d__:%b" % (database, key), event, only)
         if b"E" in letters:
             self.pubsub.publish(b"__keyevent@%d__:%b" % (database, event), key, only)
 
-    def _is_for(self, name: bytes, database: int, connection: Connection) -> bool:
+    def _is_for(self, name: bytes, database: int, key: bytes, connection: Connection) -> bool:
         """Whether a subscriber gets the events of a key."""
         state = connection.state
-        if state.modes & GATED and not acting(connection.shared.users, state.user).may_select(database):
+        if state.modes & GATED and not acting(connection.shared.users, state.user).may_read(database, key):
             return False
         if not state.is_at_shard_port or not self.shares.has_slots:
             return True

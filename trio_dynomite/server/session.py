@@ -15,8 +15,11 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
+from trio_dynomite.access import gate
+from trio_dynomite.access.user import Readable
 from trio_dynomite.commands.spec import CommandSpec, Gather, Lists, Routing
 from trio_dynomite.commands.table import QUICK, find, lookup
+from trio_dynomite.coordinator.all_keys import keyspace_commands
 from trio_dynomite.coordinator.forwarding.parts import keys_here
 from trio_dynomite.coordinator.forwarding.pipeline import divide
 from trio_dynomite.coordinator.requests.internal_commands import uses_of
@@ -496,10 +499,15 @@ class Session:
         if spec.routing is Routing.SESSION:
             reply = self._answer(spec, args)
         else:
+            readable = None
             if spec.routing is Routing.KEYSPACE:
-                connection.share = self.share_for(spec)
+                connection.share, readable = self.share_for(spec), self.readable(state.database)
             router: Router = self.server.coordinator.router
-            if spec.tells_usage and self.server.coordinator.keyspace.accesses is not None:
+            if readable is not None and spec.name in keyspace_commands.LISTINGS:
+                reply = keyspace_commands.submit(
+                    self.server.coordinator.walker, spec, args, connection, readable
+                )
+            elif spec.tells_usage and self.server.coordinator.keyspace.accesses is not None:
                 reply = reply_of(connection, partial(self._ask_for_uses, spec, args))
             elif (
                 state.database
@@ -538,6 +546,10 @@ class Session:
         self.connection.unanswered.add(spec.write_kind, replica_set)
         self._follow_write(spec.write_kind, None)
         self.connection.put_off(0)
+
+    def readable(self, database: int) -> Readable | None:
+        """Return the keys that this session may list; None: all."""
+        return gate.readable(self.server.users, self.state.user, database)
 
     def share_for(self, spec: CommandSpec) -> Callable[[ReplicaSet], bool] | None:
         """Return the replica sets that a command on all keys covers; None: all."""

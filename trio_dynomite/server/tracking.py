@@ -214,7 +214,7 @@ class TrackingTable:
                 self._late_scripts.pop(connection, None)
             elif connection.state.modes & GATED:  # the script may be another user's
                 user = acting(self.connections.users, connection.state.user)
-                self.remember_keys(connection, [key for key in keys if user.may_know_of(database, key)])
+                self.remember_keys(connection, [key for key in keys if user.may_read(database, key)])
             else:
                 self.remember_keys(connection, keys)
 
@@ -286,13 +286,13 @@ class TrackingTable:
                 self._broadcast_keys(ids, found, names, author)
 
     def _broadcast_keys(self, ids: set[int], keys: list[bytes], names: Iterable[bytes], author: int) -> None:
-        """Send `keys` to clients in BCAST mode; to a limited user only those of `names` that it may use."""
+        """Send `keys` to clients in BCAST mode; to a limited user only those of `names` that it may read."""
         sessions = self.connections.of_redis
         limited = [sessions[number] for number in ids if sessions[number].state.modes & GATED]
         self._send(ids.difference([connection.state.id for connection in limited]), keys, author)
         for connection in limited:
             user = acting(self.connections.users, connection.state.user)
-            known = {key for database, key in map(split, names) if user.may_know_of(database, key)}
+            known = {key for database, key in map(split, names) if user.may_read(database, key)}
             if shown := [key for key in keys if key in known]:
                 self._send((connection.state.id,), shown, author)
 

@@ -28,6 +28,7 @@ from typing import TYPE_CHECKING, Protocol
 from attrs import define, field
 
 from trio_dynomite.access import gate
+from trio_dynomite.access.user import Readable
 from trio_dynomite.commands.spec import CommandSpec, Lua, Request, Routing
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.coordinator.multi_key import atomic
@@ -74,6 +75,9 @@ class Executor(Protocol):
 
     def execute_queued(self, spec: CommandSpec, args: list[bytes], database: int) -> bytes | None:
         """Run a command that is a step of its own. One on all keys runs in `database`."""
+
+    def readable(self, database: int) -> Readable | None:
+        """As in `Session`."""
 
     def share_for(self, spec: CommandSpec) -> Callable[[ReplicaSet], bool] | None:
         """Return the replica sets that a command on all keys covers; None: all."""
@@ -247,7 +251,12 @@ class Execution:
         server, requests, steps = self.session.server, self.requests, self._steps
         number_of = server.databases.number_of
         if listings := arrange(
-            server.coordinator, requests, self._databases, number_of, self.session.share_for
+            server.coordinator,
+            requests,
+            self._databases,
+            number_of,
+            self.session.share_for,
+            self.session.readable,
         ):
             self._listings = listings
             steps += _steps_around(requests, listings)

@@ -102,7 +102,7 @@ def test_key_patterns_apply_to_the_keys_really_used(subject: Subject, line: str)
 
 @pytest.mark.parametrize("subscription", ["PSUBSCRIBE __keyevent@*", "SUBSCRIBE __keyevent@1__:set"])
 def test_events_go_to_users_of_their_database(subject: Subject, client: Client, subscription: str) -> None:
-    outsider, insider = user(subject, "db=0"), user(subject, "db=1", name="bob")
+    outsider, insider = user(subject, "~* db=0"), user(subject, "~* db=1", name="bob")
     client("CONFIG", "SET", "notify-keyspace-events", "E$")
     for listener in (outsider, insider):
         listener.raw(*subscription.split())

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 from trio_dynomite.commands.patterns import compile_glob, pattern_argument
 from trio_dynomite.commands.spec import Lists
 from trio_dynomite.coordinator.all_keys import keyspace_commands, survey
+from trio_dynomite.coordinator.all_keys.keyspace_commands import only
 from trio_dynomite.coordinator.all_keys.places import FINE_BITS
 from trio_dynomite.coordinator.requests.internal_commands import (
     LISTS,
@@ -29,6 +30,7 @@ from trio_dynomite.protocol.replies import NULL, array, bulk, bulk_array, intege
 from trio_dynomite.storage.contract import SLOTS
 
 if TYPE_CHECKING:
+    from trio_dynomite.access.user import Readable
     from trio_dynomite.commands.spec import CommandSpec
     from trio_dynomite.coordinator.all_keys.survey import Surveyor
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
@@ -88,7 +90,14 @@ def _are_others_committed(surveyor: Surveyor, own: ReplicaSet | None) -> bool:
     return all([one.may_list(Level.DC_QUORUM) and not is_writing(one) for one in others])
 
 
-def list_keys(surveyor: Surveyor, spec: CommandSpec, args: list[bytes], database: int, resp: int) -> bytes:
+def list_keys(
+    surveyor: Surveyor,
+    spec: CommandSpec,
+    args: list[bytes],
+    database: int,
+    resp: int,
+    readable: Readable | None,
+) -> bytes:
     """Answer one of these commands. The caller has checked the `tagged_key`. Raises CommandError."""
     table = surveyor.table
     partitioner = table.ring.partitioner
@@ -108,22 +117,32 @@ def list_keys(surveyor: Surveyor, spec: CommandSpec, args: list[bytes], database
     surveyor.router.executor.note_list(table.replica_sets if key is None else [])
     if spec.lists is Lists.COUNT:
         return integer(survey.count_keys(surveyor, CountKeys(first, last, Level.DC_ONE, database)))
-    if spec.lists is Lists.ONE:
+    if spec.lists is Lists.ONE and readable is None:
         any_key = RandomKey(first, last, Level.DC_ONE, database)
         chosen = survey.random_key(surveyor, any_key, survey.slots_to_list(surveyor, any_key))
         return bulk(chosen[0]) if chosen else NULL[resp]
-    if spec.lists is Lists.ALL:
-        asked = ListKeys(first, last, Level.DC_ONE, pattern_argument(args[1]), database)
-        return bulk_array(survey.list_keys(surveyor, asked, survey.slots_to_list(surveyor, asked)))
+    if spec.lists is not Lists.PAGE:
+        wanted = pattern_argument(args[1]) if spec.lists is Lists.ALL else b"*"
+        asked = ListKeys(first, last, Level.DC_ONE, wanted, database)
+        keys = only(readable, survey.list_keys(surveyor, asked, survey.slots_to_list(surveyor, asked)))
+        if spec.lists is Lists.ALL:
+            return bulk_array(keys)
+        return bulk(keys[surveyor.router.keyspace.rng.randrange(len(keys))]) if keys else NULL[resp]
     place = keyspace_commands.place_of(args[1])
     pattern, count, kind = keyspace_commands.scan_options(args[2:])
     page = surveyor.scanner(Scan(first, last, Level.DC_ONE, place, count, pattern, kind, database)).page()
     assert page is not None
-    return array([bulk(b"%d" % ((page.cursor or 0) >> FINE_BITS)), bulk_array(page.keys)])
+    return array([bulk(b"%d" % ((page.cursor or 0) >> FINE_BITS)), bulk_array(only(readable, page.keys))])
 
 
 def list_locked(
-    surveyor: Surveyor, copies: StoreKeyspace, spec: CommandSpec, args: list[bytes], database: int, resp: int
+    surveyor: Surveyor,
+    copies: StoreKeyspace,
+    spec: CommandSpec,
+    args: list[bytes],
+    database: int,
+    resp: int,
+    readable: Readable | None,
 ) -> bytes:
     """Like `list_keys`, for a script on the transaction coordinator's `copies`. SCAN has one step."""
     store = surveyor.store
@@ -142,7 +161,9 @@ def list_locked(
     elif spec.lists is Lists.PAGE:
         keyspace_commands.place_of(args[1])
         pattern, _, wanted = keyspace_commands.scan_options(args[2:])
-    matches = compile_glob(b"*" if pattern is None else pattern)
+    glob = compile_glob(b"*" if pattern is None else pattern)
+    shown = None if spec.lists is Lists.COUNT else readable
+    matches = glob if shown is None else lambda key: glob(key) and shown(key)
     slots = store.filled(range(SLOTS))
     kinds = {
         name: store.kind_at(slot, name, copies.now_ms)

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import re
 from bisect import bisect_left, bisect_right
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from itertools import chain
 from typing import TYPE_CHECKING, Any
@@ -42,6 +42,7 @@ from trio_dynomite.protocol.calls import CountKeys, Empty, Flush, ListKeys, Rand
 from trio_dynomite.storage.contract import SLOTS
 
 if TYPE_CHECKING:
+    from trio_dynomite.access.user import Readable
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.topology.partitioner import Partitioner
 
@@ -54,11 +55,15 @@ _CLUSTER_CURSOR = re.compile(rb"0|%b([0-9]+)" % re.escape(_CLUSTER_PREFIX))
 _NO_LIST = replies.error("ERR this cluster's storage cannot list its keys (memcached, or a plain cache)")
 
 
-def submit(walker: Walker, spec: CommandSpec, args: list[bytes], caller: Caller) -> bytes | None:
-    """Start the walk of a command."""
+def submit(
+    walker: Walker, spec: CommandSpec, args: list[bytes], caller: Caller, readable: Readable | None = None
+) -> bytes | None:
+    """Start the walk of a command. One of the `LISTINGS` shows only the keys that are `readable`."""
     if not walker.surveyor.store.capabilities.is_scannable and not spec.write:
         return _NO_LIST
     try:
+        if spec.name in LISTINGS:
+            return LISTINGS[spec.name](walker, args, caller, readable)
         return _COMMANDS[spec.name](walker, args, caller)
     except CommandError as refusal:
         return replies.error(str(refusal))
@@ -74,6 +79,11 @@ def tag_of(partitioner: Partitioner, pattern: bytes | None) -> bytes | None:
     return prefix[start - 1 : end + 1] if 0 < start < end else None
 
 
+def only(readable: Readable | None, keys: Iterable[bytes]) -> list[bytes]:
+    """Return the keys that are readable; with None, all."""
+    return list(keys if readable is None else filter(readable, keys))
+
+
 def _matching(walker: Walker, pattern: bytes | None, slots_max: int, start: int = 0) -> Iterator[Stretch]:
     """Return the stretches from position `start` on in which keys can match a pattern."""
     table = walker.surveyor.table
@@ -83,11 +93,13 @@ def _matching(walker: Walker, pattern: bytes | None, slots_max: int, start: int 
     return stretches(table, slots_max, max(start, position), position)
 
 
-def _keys(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
+def _keys(walker: Walker, args: list[bytes], caller: Caller, readable: Readable | None) -> bytes | None:
     pattern = pattern_argument(args[1])
     asked = partial(ListKeys, level=caller.read_level, pattern=pattern, database=caller.database)
     ring = _matching(walker, pattern, SLOTS_A_SLICE)
-    return _gather(walker, caller, asked, ring, lambda found: replies.bulk_array([*chain(*found)]))
+    return _gather(
+        walker, caller, asked, ring, lambda found: replies.bulk_array(only(readable, chain(*found)))
+    )
 
 
 def _dbsize(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
@@ -105,19 +117,25 @@ def _dbsize(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
     return _gather(walker, caller, asked, ring, lambda counts: replies.integer(sum(counts)))
 
 
-def _randomkey(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
+def _randomkey(walker: Walker, args: list[bytes], caller: Caller, readable: Readable | None) -> bytes | None:
     chosen: list[bytes] = []
 
     def fold(keys: list[bytes]) -> bool:
-        chosen.extend(keys)
+        chosen.extend(only(readable, keys))
         return not chosen
 
     def finish() -> bytes:
+        if len(chosen) > 1:
+            return replies.bulk(chosen[walker.surveyor.router.keyspace.rng.randrange(len(chosen))])
         return replies.bulk(chosen[0]) if chosen else replies.NULL[caller.resp]
 
-    asked = partial(RandomKey, level=caller.read_level, database=caller.database)
+    asked: Callable[[int, int], Survey] = partial(
+        RandomKey, level=caller.read_level, database=caller.database
+    )
     ring = _shuffled(walker, SLOTS_A_SLICE, caller)
-    if caller.read_level:  # each stretch takes round trips, and most may be empty
+    if readable is not None:  # a stretch's random key may be another user's
+        asked = partial(ListKeys, level=caller.read_level, pattern=b"*", database=caller.database)
+    elif caller.read_level:  # each stretch takes round trips, and most may be empty
         ring = ring[:_RANDOM_SLICES] + _shuffled(walker, SLOTS, caller)
     return Walk(walker, asked, iter(ring), fold, finish, caller.read_level).start(caller.block)
 
@@ -198,11 +216,15 @@ def _shared(ring: Iterator[Stretch], caller: Caller) -> Iterator[Stretch]:
     return ring if share is None else (part for part in ring if share(part.replica_set))
 
 
-def _scan(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
-    return _scan_page(walker, place_of(args[1]), args[2:], caller, lambda ring: _shared(ring, caller))
+def _scan(walker: Walker, args: list[bytes], caller: Caller, readable: Readable | None) -> bytes | None:
+    return _scan_page(
+        walker, place_of(args[1]), args[2:], caller, readable, lambda ring: _shared(ring, caller)
+    )
 
 
-def _cluster_scan(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
+def _cluster_scan(
+    walker: Walker, args: list[bytes], caller: Caller, readable: Readable | None
+) -> bytes | None:
     """CLUSTERSCAN cursor [SLOT slot] [options of SCAN]: it covers the whole cluster, at every port."""
     if walker.surveyor.table.ring.partitioner.ring_size != SLOTS:
         raise CommandError(CLUSTER_DISABLED)
@@ -223,7 +245,7 @@ def _cluster_scan(walker: Walker, args: list[bytes], caller: Caller) -> bytes | 
             elif part.first <= slots[0] <= part.last:
                 yield evolve(part, first=slots[0], last=slots[0])
 
-    return _scan_page(walker, place_of(cursor[1] or b"0"), options, caller, within, _CLUSTER_PREFIX)
+    return _scan_page(walker, place_of(cursor[1] or b"0"), options, caller, readable, within, _CLUSTER_PREFIX)
 
 
 def slot_argument(word: bytes) -> int:
@@ -236,6 +258,7 @@ def _scan_page(
     cursor: int,
     options: list[bytes],
     caller: Caller,
+    readable: Readable | None,
     within: Callable[[Iterator[Stretch]], Iterator[Stretch]],
     prefix: bytes = b"",
 ) -> bytes | None:
@@ -251,7 +274,7 @@ def _scan_page(
 
     def fold(page: ScanPage) -> bool:
         nonlocal cursor, count
-        found.extend(page.keys)
+        found.extend(only(readable, page.keys))
         assert walk.stretch is not None
         if page.cursor is None:
             cursor = position_cursor(partitioner, walk.stretch.last + 1)
@@ -310,12 +333,6 @@ def scan_options(options: list[bytes]) -> tuple[bytes | None, int, bytes | None]
     return pattern, count, kind
 
 
-_COMMANDS = {
-    "keys": _keys,
-    "dbsize": _dbsize,
-    "randomkey": _randomkey,
-    "flushall": _flush,
-    "flushdb": _flush,
-    "scan": _scan,
-    "clusterscan": _cluster_scan,
-}
+LISTINGS = {"keys": _keys, "randomkey": _randomkey, "scan": _scan, "clusterscan": _cluster_scan}
+"""The commands that name keys."""
+_COMMANDS = {"dbsize": _dbsize, "flushall": _flush, "flushdb": _flush}

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from typing import TYPE_CHECKING, Any
 
+from trio_dynomite.access.gate import acting
 from trio_dynomite.cluster.replication.batch import nothing_done
 from trio_dynomite.commands.help import documented_help
 from trio_dynomite.commands.patterns import pattern_argument
@@ -21,6 +22,7 @@ from trio_dynomite.server.connection.state import Subscriptions
 from trio_dynomite.server.deferred import ask_peers, reply_of
 from trio_dynomite.server.messages.pubsub import PubSub, push_message
 from trio_dynomite.server.names import refuse_too_many
+from trio_dynomite.server.notifications import key_of_channel
 
 if TYPE_CHECKING:
     from trio_dynomite.server.session import Session
@@ -117,11 +119,17 @@ def _ask(session: Session, question: list[bytes], finish: Callable[[list[list[An
 
 
 def _names(session: Session, args: list[bytes]) -> bytes | None:
-    """PUBSUB CHANNELS and SHARDCHANNELS [pattern]: every channel with subscribers."""
+    """PUBSUB CHANNELS and SHARDCHANNELS [pattern]: every channel with subscribers, but those of the events of
+    keys that the user may not read."""
     if len(args) > 3:
         raise wrong_subcommand(args)
     question = [args[1].lower(), *map(pattern_argument, args[2:])]
-    return _ask(session, question, lambda lists: bulk_array(_union(lists)))
+    user = acting(session.server.users, session.state.user)
+
+    def is_shown(channel: bytes) -> bool:
+        return user.is_all or (key := key_of_channel(channel)) is None or user.may_read(*key)
+
+    return _ask(session, question, lambda lists: bulk_array([*filter(is_shown, _union(lists))]))
 
 
 def _counts(session: Session, args: list[bytes]) -> bytes | None:

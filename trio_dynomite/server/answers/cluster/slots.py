@@ -63,7 +63,8 @@ def get_keys(session: Session, args: list[bytes]) -> bytes | None:
         living = (
             name for name in store.names_in(session.state.database, slot) if store.kind_at(slot, name, now_ms)
         )
-        return bulk_array([key_of(name) for name in islice(living, count)])
+        readable, found = session.readable(session.state.database), map(key_of, living)
+        return bulk_array([*islice(found if readable is None else filter(readable, found), count)])
 
     return in_steps(session, keys)
 
