@@ -2,14 +2,14 @@
 
 import os
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import NamedTuple, Protocol
 
 from attrs import frozen
 
 from trio_dynomite.errors import BackupError
-from trio_dynomite.storage.files import write_whole
+from trio_dynomite.storage.files import keep_private, make_folder, share_with, sharing_group, write_whole
 
 WAITS = "waits up to"
 """Begins the text on a request that is repeated (`patience.py`)."""
@@ -51,7 +51,7 @@ class Destination(Protocol):
 
 @frozen
 class Directory:
-    """A destination in the file system."""
+    """A destination in the file system. Its objects are for their owner, and for a `sharing_group`."""
 
     path: Path
 
@@ -61,8 +61,17 @@ class Directory:
     def put(self, name: str, data: bytes) -> None:
         """As in `Destination`."""
         with _failing(self.path / name, "written"):
-            (self.path / name).parent.mkdir(parents=True, exist_ok=True)
-            write_whole(self.path / name, [data])
+            path, group = self.path / name, sharing_group(self.path)
+            for folder in reversed(path.parents):
+                if not folder.exists() or self.path in folder.parents:
+                    make_folder(folder)
+                    _close(folder, group)
+            write_whole(path, [data], group)
+
+    def close_to_others(self, folder: str) -> None:
+        """Protect the objects that an earlier version has left below a folder."""
+        with suppress(OSError):
+            _close(self.path / folder, sharing_group(self.path))
 
     def get(self, name: str) -> bytes | None:
         """As in `Destination`."""
@@ -97,6 +106,13 @@ class Directory:
                 yield name, Listed(facts.st_size, facts.st_mtime)
             elif folder:
                 yield from self._below(name)
+
+
+def _close(folder: Path, group: int | None) -> None:
+    if group is None:
+        keep_private(folder)
+    else:
+        share_with(group, folder)
 
 
 @contextmanager

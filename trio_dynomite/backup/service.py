@@ -7,6 +7,8 @@ import secrets
 import time
 from collections import deque
 from collections.abc import Callable
+from functools import partial
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import trio
@@ -14,15 +16,15 @@ from attrs import define, field
 
 from trio_dynomite.backup.addresses import absolute, opened
 from trio_dynomite.backup.catalog import catalog
-from trio_dynomite.backup.destination import WAITS, Destination
+from trio_dynomite.backup.destination import WAITS, Destination, Directory
 from trio_dynomite.backup.leading import Lead, ids_of, serving
-from trio_dynomite.backup.manifest import Manifest
+from trio_dynomite.backup.manifest import PARTS, Manifest
 from trio_dynomite.backup.retention import prune
 from trio_dynomite.backup.schedule import Schedule
 from trio_dynomite.backup.unfinished import UnfinishedRestore
 from trio_dynomite.backup.uploading import in_thread
 from trio_dynomite.cluster.links.link import LOST
-from trio_dynomite.config.backup import destination_warning
+from trio_dynomite.config.backup import BUCKET, destination_warning
 from trio_dynomite.errors import BackupError, is_bug, reason_of
 from trio_dynomite.protocol.calls import AskBackups, BackupRun, LedBackups, NodeCall, SendPart
 from trio_dynomite.storage.backup_names import time_in
@@ -122,6 +124,8 @@ class ClusterBackups:
 
     async def run(self) -> None:
         """Make the backups that are due or wanted, until cancelled."""
+        if (own := self.settings.backup.destination) is not None and not own.startswith(BUCKET):
+            await in_thread(partial(Directory(Path(own)).close_to_others, PARTS))
         while True:
             while self._waiting:
                 try:

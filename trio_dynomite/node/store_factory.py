@@ -36,7 +36,7 @@ from trio_dynomite.node.leftovers import (
     uses_files,
 )
 from trio_dynomite.storage import last_run
-from trio_dynomite.storage.files import free_bytes
+from trio_dynomite.storage.files import free_bytes, keep_private
 from trio_dynomite.storage.folder import EXTERNAL, has_data, has_stray_tables, read_damage, write_damage
 from trio_dynomite.storage.members_file import (
     copy_members,
@@ -72,10 +72,17 @@ def backups_of(settings: Settings, name: str) -> Path:
     return Path(settings.rocksdb.backup_path, name)
 
 
+def _hints_of(settings: Settings, name: str) -> Path:
+    path = settings.hints.path
+    return folder_of(settings, name) / "hints" if path is None else Path(path, name)
+
+
 def store_maker(settings: Settings, name: str) -> Callable[[Partitioner], Store]:
     """Return a function that makes the store of node `name`. Raises ConfigError if its directory cannot be
     used, or has the only copy of the data in the files of another engine."""
     path, engine = folder_of(settings, name), directory_engine(settings)
+    for folder in (path, backups_of(settings, name), _hints_of(settings, name)):
+        keep_private(folder)
     if takes_snapshot_over(settings, name):
         _take_snapshot_over(settings, path)
     files, last = check_leftovers(settings, name), last_run.read_last_run(path)
@@ -240,8 +247,7 @@ def make_keeper(settings: Settings, coordinator: Coordinator) -> HintKeeper | No
     """Make the node's hint logs; None if hints are kept in memory only."""
     if not settings.hints_are_durable:
         return None
-    name, path = coordinator.node.name, settings.hints.path
-    folder = folder_of(settings, name) / "hints" if path is None else Path(path, name)
+    folder = _hints_of(settings, coordinator.node.name)
     keeper = HintKeeper(coordinator.roster.hints, lambda target: DiskFolder(folder / target), log_event)
     keeper.match(coordinator.roster.hint_queues())
     return keeper
@@ -337,6 +343,7 @@ def _series(settings: Settings, coordinator: Coordinator, turn: Turn) -> dict[st
     """Return the arguments that all backups have."""
     return {
         "folder": backups_of(settings, coordinator.node.name),
+        "users_from": folder_of(settings, coordinator.node.name),
         "kept": settings.rocksdb.backups,
         "every_s": settings.rocksdb.backup_every or math.inf,
         "max_age_s": settings.rocksdb.backup_max_age,

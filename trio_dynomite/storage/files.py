@@ -1,16 +1,22 @@
-"""Write files atomically: to a temporary file that is synced, then renamed."""
+"""Write files atomically: to a temporary file that is synced, then renamed.
+
+Data is for its owner alone. A node's process has a umask for that, which RocksDB and Redis follow, too.
+"""
 
 import os
+import stat
 import tempfile
 import time
 from collections.abc import Iterable
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import BinaryIO
 from zlib import crc32
 
 from attrs import define, field
 
+UMASK = 0o077
 _STALLED_S = 60.0
 """Long enough for the sync of a large file."""
 
@@ -41,6 +47,8 @@ class WholeFile:
     """A file that is being written. All methods but `abort` may raise OSError."""
 
     path: Path
+    group: int | None = None
+    """The id of a group that may read and write it, too."""
     size: int = 0
     _beside: Path = field(init=False)
     _file: BinaryIO | None = None
@@ -51,7 +59,10 @@ class WholeFile:
     def write(self, data: bytes) -> None:
         """Add some bytes."""
         if self._file is None:
-            self._file = self._beside.open("wb")
+            self._beside.unlink(missing_ok=True)  # one that a crash has left may have another mode
+            self._file = open(self._beside, "wb", opener=partial(os.open, mode=0o600))  # noqa: SIM115
+            if self.group is not None:
+                share_with(self.group, self._beside)
         self.size += self._file.write(data)
 
     def finish(self) -> None:
@@ -73,11 +84,11 @@ class WholeFile:
         self._beside.unlink(missing_ok=True)
 
 
-def write_whole(path: Path, parts: Iterable[bytes]) -> int:
+def write_whole(path: Path, parts: Iterable[bytes], group: int | None = None) -> int:
     """Make `path` a file of these parts, whatever is there now; its size.
 
     When it raises OSError, nothing has changed."""
-    file = WholeFile(path)
+    file = WholeFile(path, group)
     try:
         for part in parts:
             file.write(part)
@@ -107,6 +118,34 @@ def make_folder(path: Path) -> None:
         make_folder(path.parent)
         path.mkdir(mode=0o700, exist_ok=True)
         sync_folder(path.parent)
+
+
+def keep_private(folder: Path) -> None:
+    """Shut others out of a directory that an earlier version or an operator has made, if it exists.
+
+    A mount point or another user's directory keeps its mode, and each file in it is closed instead."""
+    with suppress(OSError):
+        is_own = folder.stat().st_uid == os.geteuid() and not folder.resolve().is_mount()
+        for path in [folder] if is_own else [one for one in folder.iterdir() if not one.is_symlink()]:
+            with suppress(OSError):
+                path.chmod(stat.S_IMODE(path.stat().st_mode) & ~UMASK)
+
+
+def sharing_group(folder: Path) -> int | None:
+    """Return the group with which an operator has shared a directory, or the nearest one that exists above.
+
+    A directory such as /tmp, in which everybody may write, is shared with no group. Raises OSError."""
+    facts = next(one for one in (folder, *folder.parents) if one.exists()).stat()
+    is_meant = facts.st_mode & stat.S_ISGID or not facts.st_mode & stat.S_IWOTH
+    return facts.st_gid if facts.st_mode & stat.S_IWGRP and is_meant else None
+
+
+def share_with(group: int, path: Path) -> None:
+    """Let only a group use an own file or directory beside its owner, if the file system allows that."""
+    with suppress(OSError):
+        if path.stat().st_gid != group:
+            os.chown(path, -1, group)
+        path.chmod(0o2770 if path.is_dir() else 0o660)
 
 
 def is_being_written(path: Path) -> bool:

@@ -1,6 +1,7 @@
 """The users in a file of a node's directory. Unlike its keys, even a cache must not forget them."""
 
 import os
+from contextlib import suppress
 from pathlib import Path
 
 from trio_dynomite.errors import ConfigError, ConfigProblem
@@ -21,3 +22,9 @@ def read_users(folder: Path) -> bytes:
 def write_users(folder: Path, users: bytes) -> None:
     """Write the file, and sync it. Raises OSError."""
     write_checked(folder / USERS, users)
+
+
+def copy_users(folder: Path, backup: Path) -> None:
+    """Give a backup the users of a node, if it has stored any. Raises OSError."""
+    with suppress(FileNotFoundError):
+        write_users(backup, read_checked(folder / USERS))

@@ -4,6 +4,7 @@ import pytest
 
 from trio_dynomite.access.gate import denial, must_log_in
 from trio_dynomite.access.users import Users
+from trio_dynomite.commands.module_specs import specs_of
 from trio_dynomite.commands.table import find, lookup
 
 
@@ -100,3 +101,11 @@ def test_noperm_error_has_another_text_at_exec_than_for_a_direct_command() -> No
         "SET a 1": "no permission to execute the command or subcommand",
         "GET b": "no permission to touch the specified keys",
     }
+
+
+@pytest.mark.parametrize(("keys", "is_refused"), [(b"~shop:*", True), (b"%R~*", False)])
+def test_a_module_command_without_keys_needs_all_keys(keys: bytes, is_refused: bool) -> None:
+    users = Users()
+    user = users.change(b"shop", [b"on", b"+@all", keys], 1)
+    (spec,) = specs_of([[b"TS.QUERYINDEX", -2, [b"readonly", b"module"], 0, 0, 0, [], [], [], []]])
+    assert (denial(users, user, spec, [b"TS.QUERYINDEX", b"a=b"]) is not None) is is_refused

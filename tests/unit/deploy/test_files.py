@@ -177,6 +177,7 @@ def test_systemd_unit_matches_the_command_line_exit_codes_and_stop_timeout() -> 
     options = _parsers.parse(typed)
     assert program.endswith("/trio-dynomite")
     assert (options.file, options.node) == ("/etc/trio-dynomite/cluster.toml", "%i")
+    assert (unit["UMask"], unit["StateDirectoryMode"]) == ("0077", "0700")
     assert int(unit["RestartPreventExitStatus"]) == exits.MISUSE
     settings = load(TOP / "cluster.toml", {})
     assert float(unit["TimeoutStopSec"].removesuffix("min")) * 60 > settings.timeouts.stop

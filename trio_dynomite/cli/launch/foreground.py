@@ -22,6 +22,7 @@ from trio_dynomite.cli.launch.systemd import Service
 from trio_dynomite.config import Settings
 from trio_dynomite.errors import ConfigError, DynomiteError, NoRoomError, TakenError, UnreadableError
 from trio_dynomite.logs import get_logger
+from trio_dynomite.storage.files import UMASK
 from trio_dynomite.wording import REPLACE_DATA
 
 READY = b"ready\n"
@@ -138,6 +139,7 @@ async def run(
         ready_fd: Where to write `READY` when the node is ready.
         parent_fd: A pipe whose other end is closed when the supervisor ends.
         reload: Called after SIGHUP."""
+    os.umask(UMASK)
     service = Service.of(os.environ) if parent_fd is None else Service()
     has_snapshots = any(
         [one.name == name and settings.of_node(name).storage.snapshot_every for one in settings.nodes]

@@ -48,6 +48,7 @@ from trio_dynomite.storage.rocksdb.store import FORMAT, ORIGIN, RocksStore
 from trio_dynomite.storage.saving import Saver
 from trio_dynomite.storage.start import BEHIND
 from trio_dynomite.storage.store import Store
+from trio_dynomite.storage.users_file import copy_users
 from trio_dynomite.topology import partitioner
 
 _UNFINISHED = ".tmp"
@@ -94,6 +95,8 @@ class Series(Saver):
     """Whether the node has all its data. Until then, its backups must not replace better ones."""
     ids: Callable[[], Iterable[int]] = lambda: (0,)
     """As `Identity.ids`."""
+    users_from: Path | None = None
+    """The node's directory, whose users each backup gets."""
     _keys: int = 1
     """The number of keys when the last backup began."""
 
@@ -139,6 +142,8 @@ class Series(Saver):
         """Move a complete database to `path`, and remove the oldest backups."""
         write_last_run(made, "rocksdb", BEHIND)
         write_ids(made, ids)
+        if self.users_from is not None:
+            copy_users(self.users_from, made)
         write_keys(made, self._keys)
         _move(made, path)
         series = {old.name: keys_in(old) for old in series_in(self.folder)}
