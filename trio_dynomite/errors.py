@@ -2,7 +2,7 @@
 
 from attrs import frozen
 
-from trio_dynomite.wording import counted
+from trio_dynomite.wording import counted, hide_logins
 
 
 class DynomiteError(Exception):
@@ -17,7 +17,7 @@ class ConfigProblem:
     message: str
 
     def __str__(self) -> str:
-        return f"{self.path}: {self.message}" if self.path else self.message
+        return hide_logins(f"{self.path}: {self.message}" if self.path else self.message)
 
 
 class ConfigError(DynomiteError):
@@ -27,7 +27,7 @@ class ConfigError(DynomiteError):
         self.source = source
         self.problems = problems
         lines = "\n".join(f"  {problem}" for problem in problems)
-        super().__init__(f"{source}: {counted(len(problems), 'mistake')}\n{lines}")
+        super().__init__(f"{hide_logins(source)}: {counted(len(problems), 'mistake')}\n{lines}")
 
 
 class NoRoomError(DynomiteError):

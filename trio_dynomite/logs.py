@@ -23,6 +23,7 @@ from attrs import frozen
 from structlog.typing import EventDict, FilteringBoundLogger, Processor, WrappedLogger
 
 from trio_dynomite.streams import Background
+from trio_dynomite.wording import hide_logins
 
 _PLAIN = re.compile(r"[^\s\"=\\]+")
 _KEPT = 200
@@ -51,6 +52,7 @@ def configure(node: str, level: str = "info", stream: TextIO | None = None) -> N
     structlog.configure(
         processors=[
             structlog.processors.add_log_level,
+            _without_logins,
             _keep(written),
             structlog.processors.TimeStamper(fmt="iso", utc=True),
             structlog.processors.format_exc_info,
@@ -105,6 +107,11 @@ def _logger_class(written: int) -> type[FilteringBoundLogger]:
         "get_effective_level": lambda _: written,
     }
     return type("Logger", (passing,), methods)
+
+
+def _without_logins(_logger: WrappedLogger, _method: str, event: EventDict) -> EventDict:
+    """Hide the passwords in URLs, such as that of the seeds."""
+    return {key: hide_logins(str(value)) if "://" in str(value) else value for key, value in event.items()}
 
 
 def _keep(written: int) -> Processor:

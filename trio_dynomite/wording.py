@@ -1,13 +1,23 @@
 """Counts, values and exceptions as they stand in messages: with right plurals, and not as Python literals."""
 
+import re
+
 REPLACE_DATA = "check the disk, and give the node an empty directory or a backup"
 RUN_AS = "DYNOMITE_RUN_AS"
 """The variable in which a script that starts this program says how it was typed, for suggested commands."""
+SECRET = "(secret)"
+_LOGIN = re.compile(r"""(:/+)\S*@|(?<![^\s'"\[=,])[\w.%-]*:(?!/)\S*@""")
+"""The user and password in a URL, or in an address without a scheme."""
 
 
 def counted(number: int, one: str, several: str = "") -> str:
     """1 key, 2,000 keys. `several` is the plural, if that is more than an added s."""
     return f"{number:,} {one if number == 1 else several or one + 's'}"
+
+
+def hide_logins(text: str) -> str:
+    """`text` without the logins of its addresses, such as `redis://user:password@host`."""
+    return _LOGIN.sub(lambda login: f"{login[1] or ''}{SECRET}@", text)
 
 
 def quoted_text(data: bytes) -> str:
@@ -21,7 +31,7 @@ def quoted_value(value: object) -> str:
         return "a table" if isinstance(value, dict) else "a list"
     if isinstance(value, bool):
         return "true" if value else "false"
-    shown = repr(str(value)) if isinstance(value, str) else str(value)
+    shown = repr(hide_logins(value)) if isinstance(value, str) else str(value)
     return shown if len(shown) <= 60 else shown[:57] + "..."
 
 

@@ -3,15 +3,18 @@
 import argparse
 import os
 from collections.abc import Sequence
+from typing import NoReturn
 
 from trio_dynomite import __version__, cli
 from trio_dynomite.cli._options import FILE
+from trio_dynomite.wording import hide_logins
 
 PROGRAM = "trio-dynomite"
 LEVELS = ("debug", "info", "warning", "error")
 """The log levels."""
 PROXY_PORT = 6379
 CHECK, PROXY, RESTORE, RUN = "check", "proxy", "restore", "run"
+_UNKNOWN = "unrecognized arguments: "
 _OWN = {
     RUN: "start the nodes of this machine, as without a command",
     CHECK: "validate FILE, and print the ring and each node's share",
@@ -59,7 +62,21 @@ def parse(argv: Sequence[str]) -> argparse.Namespace:
     return options
 
 
-class _Parser(argparse.ArgumentParser):
+class _Discreet(argparse.ArgumentParser):
+    """A parser whose errors repeat no password."""
+
+    def error(self, message: str) -> NoReturn:
+        """Print the usage and the message, and exit. It names unknown options without their values."""
+        if message.startswith(_UNKNOWN):
+            words = message.removeprefix(_UNKNOWN).split()
+            options = [
+                word.partition("=")[0] if word[:2] == "--" else word[:2] for word in words if word[0] == "-"
+            ]
+            message = _UNKNOWN + " ".join(options or words)
+        super().error(hide_logins(message))
+
+
+class _Parser(_Discreet):
     """The main parser. It imports the commands only for its help, so that nodes start quickly."""
 
     def format_help(self) -> str:
@@ -73,7 +90,7 @@ class _Parser(argparse.ArgumentParser):
 
 
 def _parser(
-    program: str, about: str, made_by: type[argparse.ArgumentParser] = argparse.ArgumentParser
+    program: str, about: str, made_by: type[argparse.ArgumentParser] = _Discreet
 ) -> argparse.ArgumentParser:
     return made_by(
         prog=program,

@@ -7,6 +7,7 @@ from argparse import Namespace
 from collections.abc import Callable
 
 from trio_dynomite.admin import words
+from trio_dynomite.wording import hide_logins
 
 WIDTH = 80
 """Columns of a line at most."""
@@ -49,7 +50,7 @@ def carry_out(work: Callable[[Namespace], int], options: Namespace) -> int:
 
 
 def _say(text: str, code: int) -> int:
-    for line in text.splitlines():
+    for line in hide_logins(text).splitlines():
         lines = (
             [line] if line.startswith(" ") else words.wrap(line, WIDTH)
         )  # what is indented is to be copied

@@ -1,7 +1,6 @@
 """`trio-dynomite config`: the settings in force, and where each came from."""
 
 import os
-import re
 from argparse import ArgumentParser, Namespace
 from collections.abc import Iterator, Sequence
 from functools import partial
@@ -13,15 +12,13 @@ from trio_dynomite.cli import _options
 from trio_dynomite.cli._lines import Cell, Column, table
 from trio_dynomite.cli._running import DONE, MISUSE, RefusedError
 from trio_dynomite.cli._style import Style
+from trio_dynomite.wording import SECRET, hide_logins
 
 SUMMARY = "show the effective settings, and where each came from"
 
 FIELDS = ("setting", "value", "from")
 DEFAULT = "default"
-SECRET = "(secret)"
 _SECTION_OF_NODES = "nodes"
-_CREDENTIALS = re.compile("//[^/@]*@")
-"""In the address of a page with seeds."""
 _UNITS: dict[str, dict[str, float]] = {
     "duration": {"d": 86400, "h": 3600, "m": 60, "s": 1, "ms": 0.001},
     "size": {"gb": 2**30, "mb": 2**20, "kb": 2**10},
@@ -148,7 +145,7 @@ def _plain(value: Any) -> Any:
     if isinstance(value, tuple):
         return [_plain(each) for each in value]
     if isinstance(value, str):
-        return _CREDENTIALS.sub(f"//{SECRET}@", value)
+        return hide_logins(value)
     if attrs.has(type(value)):
         fields = [field for field in attrs.fields(type(value)) if field.repr]
         return {field.name: _plain(getattr(value, field.name)) for field in fields}

@@ -4,6 +4,7 @@ The result is one tree of tables. Values from outside the file are `Text`, which
 messages.
 """
 
+import re
 import shlex
 import unicodedata
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -19,7 +20,8 @@ from trio_dynomite.config.text import read_text
 from trio_dynomite.errors import ConfigError, ConfigProblem
 
 NODES = "nodes"
-SECRETS = ("access.", "redis.password", "peers.secret", "admin.token")
+SECRETS = ("access.", "redis.password", "peers.secret", "admin.token", "sentinel.password")
+_NAMES_SECRET = re.compile(r"pass(wor)?d|requirepas|secret", re.IGNORECASE)
 
 Place = tuple[str | int, ...]
 """The path of a value in the tree: keys and indices."""
@@ -99,7 +101,10 @@ def from_command_line(
 def _shown(given: str) -> str:
     """Show a `--set` in a message, without its value, which may be a password."""
     names = given.partition("=")[0].strip()
-    return next((f"{secret}..." for secret in SECRETS if names.startswith(secret)), given)
+    secret = next((secret for secret in SECRETS if names.startswith(secret)), None)
+    if secret is None and _NAMES_SECRET.search(names):  # a misspelt one
+        secret = re.split(r"[^\w.]", names)[0]
+    return given if secret is None else f"{secret}..."
 
 
 def _split(names: str) -> list[str]:

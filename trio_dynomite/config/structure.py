@@ -81,7 +81,9 @@ def _tuple_hook(into: Any, converter: Converter) -> Callable[[Any, Any], Any]:
         if isinstance(value, kinds.Text):
             value = value.parts()
         if not isinstance(value, list):
-            raise ValueError(f"must be a list, not {quoted_value(value)}")
+            raise ValueError(
+                f"must be a list, not {'a text' if isinstance(value, str) else quoted_value(value)}"
+            )
         return tuple(converter.structure(value, items))
 
     return structure_list

@@ -42,7 +42,7 @@ from trio_dynomite.cli.migration.scan import Running
 from trio_dynomite.cli.migration.server import LostError, SourceError, now_ms
 from trio_dynomite.client.options import Options
 from trio_dynomite.errors import ConfigError, DamagedFile, MigrationError
-from trio_dynomite.wording import counted
+from trio_dynomite.wording import counted, hide_logins
 
 _MISSING = "So the last changes of the source may be missing in the cluster. Start again to copy them"
 _STOPPING = "Copying the last changes. Another Ctrl-C ends the command without them"
@@ -68,7 +68,7 @@ def run(options: Namespace, print_line: Print, print_error: Print) -> int:
         print_error(f"{options.source}: {error}")
         return UNUSABLE
     except (MigrationError, ConfigError, OSError) as error:  # the last: no room for temporary files
-        print_error(str(error))
+        print_error(hide_logins(str(error)))
         return UNUSABLE
     except sqlite3.Error as error:
         print_error(

@@ -23,7 +23,7 @@ from trio_dynomite.cli.migration.server import Server, is_error
 from trio_dynomite.client.options import Options
 from trio_dynomite.commands.dump.export import Ask, Export, Format
 from trio_dynomite.errors import ConfigError, MigrationError
-from trio_dynomite.wording import counted
+from trio_dynomite.wording import counted, hide_logins
 
 
 def run(options: Namespace, out: TextIO, errors: TextIO) -> int:
@@ -38,10 +38,10 @@ def run(options: Namespace, out: TextIO, errors: TextIO) -> int:
             errors.write(f"interrupted after {many(export.keys, 'key')}; {path} was not written\n")
             return INTERRUPTED
     except (MigrationError, ConfigError) as error:
-        errors.write(f"{error if isinstance(error, ConfigError) else clean(str(error))}\n")
+        errors.write(f"{error if isinstance(error, ConfigError) else hide_logins(clean(str(error)))}\n")
         return UNUSABLE
     except OSError as error:
-        errors.write(f"{path} cannot be written: {error.strerror or error}\n")
+        errors.write(hide_logins(f"{path} cannot be written: {error.strerror or error}\n"))
         return UNUSABLE
     seconds = round(time.monotonic() - began_s, 3)
     if options.json:
