@@ -44,6 +44,16 @@ def test_listings_have_only_readable_keys(node: str, level: str) -> None:
     assert [shop.ask("KEYS *"), shop.ask("RANDOMKEY")] == [[], None]
 
 
+@pytest.mark.parametrize("storage", ["memory", "redis"])
+def test_each_database_has_its_own_readable_keys(storage: Any) -> None:
+    cluster = SimCluster.started(storage=storage)
+    writes = [f"SET {key} 1" for key in ("one", "two")]
+    cluster.ask_each("a1", [*writes, "SELECT 1", *writes])
+    cluster.ask("a1", "ACL SETUSER shop on nopass +@all ~one db=0 (+@all ~two db=1)")
+    replies = log_in(cluster, "b1").pipeline("KEYS *", "RANDOMKEY", "SELECT 1", "KEYS *", "RANDOMKEY")
+    assert replies == [["one"], "one", "OK", ["two"], "two"]
+
+
 def test_a_transaction_lists_no_key_that_it_may_only_write() -> None:
     shop = log_in(with_tenants(), "b1")
     listings = ["KEYS *", "SCAN 0 COUNT 999", "RANDOMKEY"]

@@ -128,7 +128,7 @@ def keep_private(folder: Path) -> None:
         is_own = folder.stat().st_uid == os.geteuid() and not folder.resolve().is_mount()
         for path in [folder] if is_own else [one for one in folder.iterdir() if not one.is_symlink()]:
             with suppress(OSError):
-                path.chmod(stat.S_IMODE(path.stat().st_mode) & ~UMASK)
+                path.chmod(path.stat().st_mode & stat.S_IRWXU)
 
 
 def sharing_group(folder: Path) -> int | None:
@@ -145,7 +145,7 @@ def share_with(group: int, path: Path) -> None:
     with suppress(OSError):
         if path.stat().st_gid != group:
             os.chown(path, -1, group)
-        path.chmod(0o2770 if path.is_dir() else 0o660)
+        path.chmod(0o770 if path.is_dir() else 0o660)  # our systemd unit forbids the setgid bit
 
 
 def is_being_written(path: Path) -> bool:

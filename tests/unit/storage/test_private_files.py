@@ -55,7 +55,7 @@ def test_a_destination_keeps_its_mode_and_shares_only_with_its_group(
         os.chown(tmp_path, -1, 4321)
     tmp_path.chmod(mode)
     Directory(tmp_path / below).put(PART, b"value")
-    folder, file = (0o2770, 0o660) if is_shared else (0o700, 0o600)
+    folder, file = (0o770, 0o660) if is_shared else (0o700, 0o600)
     assert modes(tmp_path) == [mode, *[folder] * (2 + bool(below)), file]
     assert not is_shared or (tmp_path / below / PART).stat().st_gid == tmp_path.stat().st_gid
 

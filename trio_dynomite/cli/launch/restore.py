@@ -7,6 +7,7 @@ old data.
 
 import os
 import shutil
+import stat
 from itertools import takewhile
 from pathlib import Path
 
@@ -14,7 +15,7 @@ from trio_dynomite.config import Settings, kinds
 from trio_dynomite.errors import ConfigError, ConfigProblem
 from trio_dynomite.node import store_factory
 from trio_dynomite.storage.backup_names import backups_in, why_no_newest
-from trio_dynomite.storage.files import UMASK, hand_over, sync_folder
+from trio_dynomite.storage.files import hand_over, sync_folder
 from trio_dynomite.storage.last_run import write_last_run
 from trio_dynomite.storage.start import BEHIND
 
@@ -45,7 +46,7 @@ def restore(settings: Settings, node: str, source: str | None, file: str) -> tup
     missing = [*takewhile(lambda folder: not folder.exists(), beside.absolute().parents)]
     shutil.copytree(backup, beside, copy_function=_copy)
     for path in (beside, *beside.iterdir()):
-        path.chmod(path.stat().st_mode & 0o777 & ~UMASK)
+        path.chmod(path.stat().st_mode & stat.S_IRWXU)
     write_last_run(beside, engine, BEHIND)  # backups of older versions have no such note
     models = beside.absolute().parents[len(missing)], target.absolute().parents[len(missing)], Path(file)
     hand_over([*missing, *[target] * is_there, beside, *beside.rglob("*")], *models)
