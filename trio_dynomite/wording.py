@@ -5,7 +5,6 @@ import re
 REPLACE_DATA = "check the disk, and give the node an empty directory or a backup"
 RUN_AS = "DYNOMITE_RUN_AS"
 """The variable in which a script that starts this program says how it was typed, for suggested commands."""
-SECRET = "(secret)"
 _LOGIN = re.compile(r"""(:/+)\S*@|(?<![^\s'"\[=,])[\w.%-]*:(?!/)\S*@""")
 """The user and password in a URL, or in an address without a scheme."""
 
@@ -15,9 +14,9 @@ def counted(number: int, one: str, several: str = "") -> str:
     return f"{number:,} {one if number == 1 else several or one + 's'}"
 
 
-def hide_logins(text: str) -> str:
+def hide_logins(text: str, mark: str = "...") -> str:
     """`text` without the logins of its addresses, such as `redis://user:password@host`."""
-    return _LOGIN.sub(lambda login: f"{login[1] or ''}{SECRET}@", text)
+    return _LOGIN.sub(lambda login: f"{login[1] or ''}{mark}@", text)
 
 
 def quoted_text(data: bytes) -> str:

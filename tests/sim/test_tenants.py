@@ -48,7 +48,7 @@ def test_listings_have_only_readable_keys(node: str, level: str) -> None:
 def test_each_database_has_its_own_readable_keys(storage: Any) -> None:
     cluster = SimCluster.started(storage=storage)
     writes = [f"SET {key} 1" for key in ("one", "two")]
-    cluster.ask_each("a1", [*writes, "SELECT 1", *writes])
+    cluster.connect("a1").pipeline(*writes, "SELECT 1", *writes)
     cluster.ask("a1", "ACL SETUSER shop on nopass +@all ~one db=0 (+@all ~two db=1)")
     replies = log_in(cluster, "b1").pipeline("KEYS *", "RANDOMKEY", "SELECT 1", "KEYS *", "RANDOMKEY")
     assert replies == [["one"], "one", "OK", ["two"], "two"]

@@ -8,7 +8,9 @@ from typing import NamedTuple, Protocol
 
 from attrs import frozen
 
+from trio_dynomite.backup.manifest import PARTS, SUFFIX
 from trio_dynomite.errors import BackupError
+from trio_dynomite.storage.backup_names import time_in
 from trio_dynomite.storage.files import keep_private, make_folder, share_with, sharing_group, write_whole
 
 WAITS = "waits up to"
@@ -68,10 +70,13 @@ class Directory:
                     _close(folder, group)
             write_whole(path, [data], group)
 
-    def close_to_others(self, folder: str) -> None:
-        """Protect the objects that an earlier version has left below a folder."""
+    def close_to_others(self) -> None:
+        """Protect the backups that an earlier version has left. The directory itself may be anybody's."""
         with suppress(OSError):
-            _close(self.path / folder, sharing_group(self.path))
+            group = sharing_group(self.path)
+            manifests = [path for path in self.path.glob(f"*{SUFFIX}") if time_in(path.stem) is not None]
+            for path in (self.path / PARTS, *manifests):
+                _close(path, group)
 
     def get(self, name: str) -> bytes | None:
         """As in `Destination`."""
@@ -108,11 +113,11 @@ class Directory:
                 yield from self._below(name)
 
 
-def _close(folder: Path, group: int | None) -> None:
+def _close(path: Path, group: int | None) -> None:
     if group is None:
-        keep_private(folder)
+        keep_private(path)
     else:
-        share_with(group, folder)
+        share_with(group, path)
 
 
 @contextmanager

@@ -7,7 +7,6 @@ import secrets
 import time
 from collections import deque
 from collections.abc import Callable
-from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -18,7 +17,7 @@ from trio_dynomite.backup.addresses import absolute, opened
 from trio_dynomite.backup.catalog import catalog
 from trio_dynomite.backup.destination import WAITS, Destination, Directory
 from trio_dynomite.backup.leading import Lead, ids_of, serving
-from trio_dynomite.backup.manifest import PARTS, Manifest
+from trio_dynomite.backup.manifest import Manifest
 from trio_dynomite.backup.retention import prune
 from trio_dynomite.backup.schedule import Schedule
 from trio_dynomite.backup.unfinished import UnfinishedRestore
@@ -125,7 +124,7 @@ class ClusterBackups:
     async def run(self) -> None:
         """Make the backups that are due or wanted, until cancelled."""
         if (own := self.settings.backup.destination) is not None and not own.startswith(BUCKET):
-            await in_thread(partial(Directory(Path(own)).close_to_others, PARTS))
+            await in_thread(Directory(Path(absolute(own))).close_to_others)
         while True:
             while self._waiting:
                 try:

@@ -12,12 +12,13 @@ from trio_dynomite.cli import _options
 from trio_dynomite.cli._lines import Cell, Column, table
 from trio_dynomite.cli._running import DONE, MISUSE, RefusedError
 from trio_dynomite.cli._style import Style
-from trio_dynomite.wording import SECRET, hide_logins
+from trio_dynomite.wording import hide_logins
 
 SUMMARY = "show the effective settings, and where each came from"
 
 FIELDS = ("setting", "value", "from")
 DEFAULT = "default"
+SECRET = "(secret)"
 _SECTION_OF_NODES = "nodes"
 _UNITS: dict[str, dict[str, float]] = {
     "duration": {"d": 86400, "h": 3600, "m": 60, "s": 1, "ms": 0.001},
@@ -145,7 +146,7 @@ def _plain(value: Any) -> Any:
     if isinstance(value, tuple):
         return [_plain(each) for each in value]
     if isinstance(value, str):
-        return hide_logins(value)
+        return hide_logins(value, SECRET)
     if attrs.has(type(value)):
         fields = [field for field in attrs.fields(type(value)) if field.repr]
         return {field.name: _plain(getattr(value, field.name)) for field in fields}

@@ -31,6 +31,10 @@ _SCHEMES = {
     "dyno+http": _MANAGER_PORT,
     "dyno+https": _MANAGER_PORT,
 }
+_NO_ADDRESS = (
+    "what the URL names is no address; write host, host:port or [address]:port. In a password, write /"
+    " as %2F, ? as %3F and # as %23"
+)
 _TOKEN_MAP = "/REST/v1/admin/cluster_describe"
 _FOREVER_S = 1e7
 _YES, _NO = ("1", "true", "yes", "on"), ("0", "false", "no", "off")
@@ -186,7 +190,10 @@ def parse_url(url: str, settings: Mapping[str, Any], *, url_wins: bool = False) 
         return Options(seeds=((unquote(parts.path), 0),), **known)
     port = _SCHEMES[parts.scheme]
     where = where.replace("%5B", "[").replace("%5D", "]")
-    addresses = tuple(_address(part, port) for part in (where or "localhost").split(","))
+    try:
+        addresses = tuple(_address(part, port) for part in (where or "localhost").split(","))
+    except DataError:  # its text may be the beginning of a password
+        raise DataError(_NO_ADDRESS) from None
     if parts.scheme.startswith("dyno+"):
         begin, path = parts.scheme.removeprefix("dyno+"), parts.path.rstrip("/") or _TOKEN_MAP
         hosts = [(f"[{host}]" if ":" in host else host, number) for host, number in addresses]

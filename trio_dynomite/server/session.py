@@ -503,7 +503,7 @@ class Session:
             if spec.routing is Routing.KEYSPACE:
                 connection.share, readable = self.share_for(spec), self.readable(state.database)
             router: Router = self.server.coordinator.router
-            if readable is not None and spec.name in keyspace_commands.LISTINGS:
+            if readable is not None and not spec.write:
                 reply = keyspace_commands.submit(
                     self.server.coordinator.walker, spec, args, connection, readable
                 )

@@ -8,6 +8,8 @@ import pytest
 
 from trio_dynomite import logs
 from trio_dynomite.cli.launch import command_line
+from trio_dynomite.membership.seeds import HttpSeeds
+from trio_dynomite.network.seeds.sources import SeedsError, Source
 from trio_dynomite.wording import hide_logins
 
 URL = "redis://user:sesame@127.0.0.1:1"
@@ -16,10 +18,10 @@ URL = "redis://user:sesame@127.0.0.1:1"
 @pytest.mark.parametrize(
     ("text", "shown"),
     [
-        ("redis://:p@ss/word@host:1/0 is gone", "redis://(secret)@host:1/0 is gone"),
-        ("'redis:/user:word@host'", "'redis:/(secret)@host'"),
-        ("[:word@host:1]:2", "[(secret)@host:1]:2"),
-        ("seeds=user:word@host", "seeds=(secret)@host"),
+        ("redis://:p@ss/word@host:1/0 is gone", "redis://...@host:1/0 is gone"),
+        ("'redis:/user:word@host'", "'redis:/...@host'"),
+        ("[:word@host:1]:2", "[...@host:1]:2"),
+        ("seeds=user:word@host", "seeds=...@host"),
         *[(text, text) for text in ("redis://host:1 or me@host", "~shop:* +@all", "trio-dynomite@node1")],
     ],
 )
@@ -39,6 +41,7 @@ def test_only_logins_are_hidden(text: str, shown: str) -> None:
         (f"check {URL}", ""),
         (f"cli {URL}", ""),
         (f"import a b {URL}", ""),
+        ("import redis://:sesame/x@127.0.0.1:1 127.0.0.1:1", ""),
         ("import a b --password sesame", ""),
         ("import a b --password=sesame -asesame", ""),
         (f"export {URL} missing.toml", ""),
@@ -56,8 +59,13 @@ def test_an_error_repeats_no_password(
     assert "sesame" not in out + errors
 
 
+async def test_a_failed_page_of_seeds_is_named_without_its_password() -> None:
+    with pytest.raises(SeedsError, match=r"^http://\.\.\.@127\.0\.0\.1:x: "):
+        await Source(HttpSeeds("http://user:sesame@127.0.0.1:x")).read()
+
+
 def test_the_log_hides_the_password_of_a_url() -> None:
     logs.configure("a", stream=(stream := io.StringIO()))
     logs.get_logger().warning("no seeds", reason=f"{URL} answered 500", now=[URL])
-    assert "redis://(secret)@127.0.0.1:1 answered" in stream.getvalue()
+    assert "redis://...@127.0.0.1:1 answered" in stream.getvalue()
     assert "sesame" not in stream.getvalue() + repr(logs.recent()[-1])

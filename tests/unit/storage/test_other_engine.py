@@ -245,7 +245,7 @@ def test_remembered_members_stay_if_the_disk_is_full(tmp_path: Path, monkeypatch
     make = store_maker(with_storage(3, Storage(engine="memory", path=str(tmp_path))), NODE)
     store, members = make(SLOTS), encode_members("demo", NODE, [], is_beside_disks=True)
     store.metadata.keep_members(members)
-    monkeypatch.setattr(members_file, "write_whole", Mock(side_effect=OSError("No space left")))
+    monkeypatch.setattr(members_file, "write_checked", Mock(side_effect=OSError("No space left")))
 
     store.metadata.keep_members(members)
 

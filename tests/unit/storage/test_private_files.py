@@ -60,11 +60,13 @@ def test_a_destination_keeps_its_mode_and_shares_only_with_its_group(
     assert not is_shared or (tmp_path / below / PART).stat().st_gid == tmp_path.stat().st_gid
 
 
-def test_the_parts_of_older_backups_are_closed(tmp_path: Path) -> None:
+def test_older_backups_are_closed_and_other_files_stay(tmp_path: Path) -> None:
     (tmp_path / "parts").mkdir()
-    (tmp_path / "parts").chmod(0o755)
-    Directory(tmp_path).close_to_others("parts")
-    assert modes(tmp_path)[1:] == [0o700]
+    for name in ("20270101T185740.711Z.json", "other.json", "parts"):
+        (tmp_path / name).touch()
+        (tmp_path / name).chmod(0o755)
+    Directory(tmp_path).close_to_others()
+    assert modes(tmp_path)[1:] == [0o700, 0o755, 0o700]
 
 
 def test_a_damaged_file_of_users_is_not_taken_for_none(tmp_path: Path) -> None:

@@ -58,13 +58,11 @@ _NO_LIST = replies.error("ERR this cluster's storage cannot list its keys (memca
 def submit(
     walker: Walker, spec: CommandSpec, args: list[bytes], caller: Caller, readable: Readable | None = None
 ) -> bytes | None:
-    """Start the walk of a command. One of the `LISTINGS` shows only the keys that are `readable`."""
+    """Start the walk of a command. It names only the keys that are `readable`."""
     if not walker.surveyor.store.capabilities.is_scannable and not spec.write:
         return _NO_LIST
     try:
-        if spec.name in LISTINGS:
-            return LISTINGS[spec.name](walker, args, caller, readable)
-        return _COMMANDS[spec.name](walker, args, caller)
+        return _COMMANDS[spec.name](walker, args, caller, readable)
     except CommandError as refusal:
         return replies.error(str(refusal))
 
@@ -102,7 +100,7 @@ def _keys(walker: Walker, args: list[bytes], caller: Caller, readable: Readable 
     )
 
 
-def _dbsize(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
+def _dbsize(walker: Walker, args: list[bytes], caller: Caller, readable: Readable | None) -> bytes | None:
     """A transaction adds the names that do not count (`server/listings.py`)."""
     level, database = caller.read_level, caller.database
     position = walker.surveyor.table.ring.partitioner.position
@@ -145,7 +143,7 @@ def _shuffled(walker: Walker, slots_max: int, caller: Caller) -> list[Stretch]:
     return sorted(ring, key=lambda stretch: walker.surveyor.router.keyspace.rng.random())
 
 
-def _flush(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
+def _flush(walker: Walker, args: list[bytes], caller: Caller, readable: Readable | None) -> bytes | None:
     if len(args) > 2 or (len(args) == 2 and args[1].upper() not in (b"SYNC", b"ASYNC")):
         return _SYNTAX
     replica_sets = [
@@ -333,6 +331,12 @@ def scan_options(options: list[bytes]) -> tuple[bytes | None, int, bytes | None]
     return pattern, count, kind
 
 
-LISTINGS = {"keys": _keys, "randomkey": _randomkey, "scan": _scan, "clusterscan": _cluster_scan}
-"""The commands that name keys."""
-_COMMANDS = {"dbsize": _dbsize, "flushall": _flush, "flushdb": _flush}
+_COMMANDS = {
+    "keys": _keys,
+    "dbsize": _dbsize,
+    "randomkey": _randomkey,
+    "flushall": _flush,
+    "flushdb": _flush,
+    "scan": _scan,
+    "clusterscan": _cluster_scan,
+}

@@ -21,6 +21,7 @@ from trio_dynomite.membership.seeds import (
     parse_seeds,
 )
 from trio_dynomite.network.seeds.fetch import FetchError, fetch
+from trio_dynomite.wording import hide_logins
 
 DNS_TIMEOUT_S = 5.0
 HTTP_TIMEOUT_S = 5.0
@@ -116,16 +117,17 @@ def _seeds_of(settings: DnsSeeds, records: list[object]) -> list[Seed]:
 
 async def _read_http(settings: HttpSeeds) -> list[Seed]:
     """Return the seeds on a page in Dynomite's format, as Florida and Dynomite-manager serve it."""
+    shown = hide_logins(settings.url)
     try:
         with trio.fail_after(HTTP_TIMEOUT_S):
             status, page = await fetch(settings.url, PAGE_MAX)
     except trio.TooSlowError:
-        raise SeedsError(f"{settings.url} did not answer in time") from None
+        raise SeedsError(f"{shown} did not answer in time") from None
     except (FetchError, OSError, ValueError) as error:  # the last for a malformed address
-        raise SeedsError(f"{settings.url}: {error}") from None
+        raise SeedsError(f"{shown}: {error}") from None
     if status != 200:
-        raise SeedsError(f"{settings.url} answered {status}")
-    return seeds_in(page.decode("utf-8", "replace"), settings.url)
+        raise SeedsError(f"{shown} answered {status}")
+    return seeds_in(page.decode("utf-8", "replace"), shown)
 
 
 def seeds_in(text: str, where: str) -> list[Seed]:
