@@ -182,3 +182,11 @@ def test_blocked_xread_gets_all_entries_of_a_transaction(node: str) -> None:
     for reply in replies:
         assert [name for name, _ in reply] == streams
         assert len({len(entries) for _, entries in reply}) == 1
+
+
+def test_write_is_refused_immediately_if_all_disks_are_full() -> None:
+    cluster = SimCluster.started(storage="rocksdb")
+    cluster.crowd_storage("a1 b1 c1")
+    cluster.wait(3)
+    assert cluster.ask("b1", mset(1), within_s=0.1).startswith("MISCONF")
+    assert cluster.ask("b1", MGET) == [None] * len(KEYS)

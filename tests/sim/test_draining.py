@@ -12,7 +12,7 @@ ONE = "DC_ONE"
 def with_keys(nodes, **options):
     cluster = SimCluster.started(nodes, **options)
     cluster.wait(1)
-    assert cluster.ask("a1", MSET) == "OK"
+    assert cluster.ask("a1", *[f"SET {key} {key}" for key in KEYS]) == "OK"
     return cluster
 
 

@@ -33,7 +33,8 @@ def test_script_that_uses_each_value_needs_few_trial_runs(name: str) -> None:
     cluster, ids = SimCluster.started(SIX), [str(at) for at in range(1, 201)]
     client = cluster.connect("a2")
     cluster.set_script_speed("", 0)
-    client.ask(["SADD", "ids", *ids], *[f'MSET job:{at} {{"n":1,"user":{at}}} job:{at}:n 1' for at in ids])
+    client.ask(["SADD", "ids", *ids], *[f'SET job:{at} {{"n":1,"user":{at}}}' for at in ids])
+    client.ask(*[f"SET job:{at}:n 1" for at in ids])
     client.ask(*[f"HSET user:{at} n 1" for at in ids])
     script = f"local sum = 0 {SUMS[name]} return redis.call('INCRBY', 'total', sum)"
 
@@ -45,7 +46,7 @@ def test_script_that_uses_each_value_needs_few_trial_runs(name: str) -> None:
 def with_chain(delay_s: float) -> tuple[SimCluster, SimClient]:
     cluster = SimCluster.started()
     client = cluster.connect("a1")
-    client.ask("SET almond 0", ["MSET", *[word for at in range(2000) for word in (f"n{at}", at + 1)]])
+    client.ask("SET almond 0", *[f"SET n{at} {at + 1}" for at in range(2000)])
     cluster.delay("a1 b1 c1", "a1 b1 c1", delay_s - 0.0016)  # the network adds so much on average
     return cluster, client
 

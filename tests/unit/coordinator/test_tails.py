@@ -147,7 +147,7 @@ def test_unknown_write_is_rolled_back_if_too_few_replicas_can_store_it(supersedi
             clock,
         )
 
-    replies = cluster.send(first, "MSET {t}a 90 {t}b 110")
+    replies = cluster.send(first, "SET {t}a 90")
     for name, coordinator in zip(others, coordinators, strict=True):
         simulation.nodes[name].turn(
             partial(coordinator.uncommitted.tails.fence, [coordinator.table.of_key(b"{t}")])

@@ -294,6 +294,9 @@ class TxnCoordinator:
         level = caller.write_level if inner.write else caller.read_level
         if (refusal := over_limit(self.load, caller) or self._why_not(keys, level)) is not None:
             return refusal
+        # Its primaries may be no better off, and would leave it without locks until its deadline.
+        if self.post.roster.store.health.failure and (refusal := self.disk.refusal(inner, inner_args)):
+            return refusal
         self._numbers += 1
         job = Job.of(caller, spec, args, caller.wait(), number=self._numbers, keys=keys, post=self.post)
         job.name, job.after, origin, until_ms = args[1].split(b" ")

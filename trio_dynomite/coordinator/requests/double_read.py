@@ -39,6 +39,8 @@ if TYPE_CHECKING:
 
 _NO_DIGEST = (CROSS_SLOT, b"-ERR unknown command")
 """The ring has changed, or the node is of 0.5.0."""
+_WORDS_AT_ONCE = 2000
+"""After a large write, more keys could not be unlocked within the timeout of one read."""
 
 
 @define(eq=False)
@@ -55,28 +57,47 @@ class DoubleRead:
     lanes: Lanes = NO_LANES
     """Those of the client, if earlier requests may be under way."""
     _first: list[bytes] | None = field(default=None, init=False)
-    _replies: list[bytes] = field(init=False)
-    _missing: int = field(init=False)
+    _replies: list[bytes] = field(factory=list, init=False)
+    """Those of the reads that this round has begun."""
+    _missing: int = field(default=0, init=False)
 
     def start(self) -> None:
         """Run a round."""
-        self._replies, self._missing = [b""] * len(self.reads), len(self.reads)
-        for at, (replica_set, read) in enumerate(self.reads):
-            args = [WITH_DIGEST.name.encode(), *read]
-            waiter = ReplyTo(partial(self._replied, at))
-            request = Request(WITH_DIGEST, args, self.level, self.level, self.resp, self.lanes, waiter)
-            if replica_set.is_retired:
-                reply = self.router.submit(WITH_DIGEST, args, request)
-            else:
-                reply = self.router.submit_to(replica_set, WITH_DIGEST, args, request)
-            if reply is not None:
-                waiter.done(reply)
+        self._replies = []
+        self._read_next()
+
+    def _read_next(self) -> None:
+        """Run the next reads, and go on when all have their replies."""
+        self._missing, words = 1, 0
+        while words < _WORDS_AT_ONCE and len(self._replies) < len(self.reads):
+            replica_set, read = self.reads[len(self._replies)]
+            self._missing, words = self._missing + 1, words + len(read)
+            self._replies.append(b"")
+            self._submit(replica_set, read, ReplyTo(partial(self._replied, len(self._replies) - 1)))
+        self._one_less()
+
+    def _submit(self, replica_set: ReplicaSet, read: list[bytes], waiter: ReplyTo) -> None:
+        args = [WITH_DIGEST.name.encode(), *read]
+        request = Request(WITH_DIGEST, args, self.level, self.level, self.resp, self.lanes, waiter)
+        if replica_set.is_retired:
+            reply = self.router.submit(WITH_DIGEST, args, request)
+        else:
+            reply = self.router.submit_to(replica_set, WITH_DIGEST, args, request)
+        if reply is not None:
+            waiter.done(reply)
 
     def _replied(self, at: int, reply: bytes) -> None:
         self._replies[at] = reply
+        self._one_less()
+
+    def _one_less(self) -> None:
         self._missing -= 1
-        if not self._missing:
+        if self._missing:
+            return
+        if len(self._replies) == len(self.reads) or any(map(is_error, self._replies)):
             self._end_round(self._replies)
+        else:
+            self.router.turn.soon(self._read_next)
 
     def _end_round(self, replies: list[bytes]) -> None:
         errors = [reply for reply in replies if is_error(reply)]

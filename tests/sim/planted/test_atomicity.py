@@ -1,0 +1,44 @@
+"""Storms find commands on several keys that are not atomic. Each test plants one way."""
+
+from collections.abc import Callable
+from typing import Any
+
+import pytest
+
+from tests.sim.planted.planting import find
+from trio_dynomite.coordinator.locks.spanning import Spanning
+from trio_dynomite.coordinator.requests.double_read import DoubleRead
+from trio_dynomite.testing.storms import spanning, transacting
+
+Plant = Callable[[pytest.MonkeyPatch], None]
+
+
+def split_writes(patch: pytest.MonkeyPatch) -> None:
+    honest = Spanning._stays_whole
+
+    def stays_whole(self: Spanning, spec: Any, *rest: Any) -> bool:
+        return not spec.write and honest(self, spec, *rest)
+
+    patch.setattr(Spanning, "_stays_whole", stays_whole)
+
+
+def read_once(patch: pytest.MonkeyPatch) -> None:
+    honest = DoubleRead._end_round
+
+    def end_round(self: DoubleRead, replies: list[bytes]) -> None:
+        self._first = replies
+        honest(self, replies)
+
+    patch.setattr(DoubleRead, "_end_round", end_round)
+
+
+@pytest.mark.parametrize(
+    ("plant", "checker", "known"),
+    [(split_writes, "Alike", 0), (read_once, "Alike", 0), (read_once, "Texts", 0)],
+)
+def test_a_planted_fault_is_found(
+    plant: Plant, checker: str, known: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(spanning, "CHECKERS", (getattr(transacting, checker),))
+    plant(monkeypatch)
+    find(f"{plant.__name__} {checker}", "spanning", known)

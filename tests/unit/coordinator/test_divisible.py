@@ -1,0 +1,29 @@
+"""Commands on several shards that cannot take the usual way: too many keys, and older nodes."""
+
+from types import MappingProxyType
+
+import pytest
+
+from tests.sim.test_atomic_commands import KEYS, MGET, SIX, mset
+from trio_dynomite.coordinator.forwarding import serving
+from trio_dynomite.coordinator.locks import spanning
+from trio_dynomite.coordinator.requests.internal_commands import INTERNAL, WITH_DIGEST
+from trio_dynomite.testing.sim_cluster import SimCluster
+
+
+@pytest.mark.parametrize("nodes", [SIX, "a1 b1 c1 d1"])
+def test_commands_with_too_many_keys_run_in_parts(nodes: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(spanning, "KEYS_MAX", len(KEYS) - 1)
+    cluster = SimCluster.started(nodes)
+    client = cluster.connect("a1")
+    assert client.pipeline(mset(1), MGET, ["DEL", *KEYS], ["SUNION", *KEYS]) == ["OK", ["1"] * 8, 8, []]
+    assert cluster.total("keys_borrowed") == 0
+    assert client.pipeline(mset(2, KEYS[1:]), mset(3), mset(4, KEYS[2:]), MGET)[-1] == [*"33444444"]
+
+
+def test_read_takes_locks_if_a_node_returns_no_digest(monkeypatch: pytest.MonkeyPatch) -> None:
+    older = {name: spec for name, spec in INTERNAL.items() if spec is not WITH_DIGEST}
+    monkeypatch.setattr(serving, "INTERNAL", MappingProxyType(older))
+    cluster = SimCluster.started(SIX, has_core=False)
+    assert cluster.ask("a1", *[f"SET {key} {key}" for key in KEYS], MGET) == KEYS
+    assert cluster.total("keys_borrowed") == len(KEYS)
