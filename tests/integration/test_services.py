@@ -319,12 +319,13 @@ async def test_far_datacenters_meet_with_tls_and_default_timeouts(
         made, file = authority.issue_cert(name, HOST), tmp_path / f"{name}.toml"
         made.cert_chain_pems[0].write_to_path(certs / f"{name}.pem")
         made.private_key_pem.write_to_path(certs / f"{name}.key")
-        file.write_text(
+        text = (
             f'[cluster]\nseeds = ["{HOST}:{ports[0]}"]\n'
             '[tls]\n[peers]\nsecret = "a secret of these nodes"\ntls = "all"\n'
             f'[[nodes]]\nname = "{name}"\ndatacenter = "{name}"\nrack = "r"\n'
             f"peer_port = {peer_port}\nclient_port = {client_port}\n"
         )
+        file.write_text(quick_toml(text, tmp_path / "data"))
         nodes.append(NodeProcess(load(file, env={}), name))
         nursery.start_soon(nodes[-1].run, trio.Event(), trio.TASK_STATUS_IGNORED)
 

@@ -15,12 +15,10 @@ from trio_dynomite.network.hub.connecting import until_resolved
 from trio_dynomite.node import ports, store_factory
 from trio_dynomite.node.carrying import carry_over
 from trio_dynomite.node.leftovers import check_leftovers
-from trio_dynomite.node.process import NodeProcess
+from trio_dynomite.node.process import NodeProcess, certificates_if_needed
 from trio_dynomite.node.services import FirstStart, unless_set
-from trio_dynomite.node.upgrading import check_defaults
 
 if TYPE_CHECKING:
-    from trio_dynomite.network.certificates import Certificates
     from trio_dynomite.node.reload import Reload
     from trio_dynomite.storage.servers.managed import ManagedServer
 
@@ -58,8 +56,13 @@ async def run(
     if not await until_resolved(host, stop, partial(log.warning, "waiting for this node's host", host=host)):
         return
     await ports.wait_free(settings, name, stop)
-    certificates = _certificates(settings, name)  # for all runs, since files may be half replaced later
-    await unless_set(stop, partial(check_defaults, settings, name, certificates))
+    certificates = certificates_if_needed(
+        settings, name
+    )  # for all runs, since files may be half replaced later
+    if certificates is not None:
+        from trio_dynomite.node.upgrading import check_defaults
+
+        await unless_set(stop, partial(check_defaults, settings, name, certificates))
     if stop.is_set():
         return
     own = settings.of_node(name)
@@ -82,14 +85,6 @@ async def run(
         raise UnsentError("the node has stopped with writes that its storage server could not put on disk")
     if managed is not None and managed.has_ended_in_order and last is not None:
         await last.note_stop()
-
-
-def _certificates(settings: Settings, name: str) -> Certificates | None:
-    if not settings.uses_tls(name):
-        return None
-    from trio_dynomite.network.issuing import certificates_of  # its library takes a while to import
-
-    return certificates_of(settings, name)
 
 
 async def _live_on(

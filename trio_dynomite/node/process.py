@@ -95,7 +95,7 @@ class NodeProcess:
     managed: ManagedServer | None = None
     """The node's own storage server, if it has one. It outlives a session with it."""
     certificates: Certificates | None = None
-    """Needed where TLS is used."""
+    """Where TLS is used; made here unless they are given."""
     raw: RawNode = field(init=False)
     coordinator: Coordinator = field(init=False)
     hub: Hub = field(init=False)
@@ -210,7 +210,8 @@ class NodeProcess:
     def _make_connections(self) -> None:
         """Make the listeners, and the caller of other nodes."""
         settings, server = self.settings, self.server
-        if (certificates := self.certificates) is not None:
+        self.certificates = certificates = self.certificates or certificates_if_needed(settings, self.name)
+        if certificates is not None:
             certificates.share(self.coordinator.common)
         if isinstance(certificates, InFiles):
             server.certificate_days = certificates.days_left
@@ -520,6 +521,15 @@ class NodeProcess:
             "tls_handshakes_dropped": lambda: handshakes.dropped,
             "tls_certificate_expires": lambda: int(certificates.now.expires_s),
         }
+
+
+def certificates_if_needed(settings: Settings, name: str) -> Certificates | None:
+    """Return those of a node that uses TLS. Raises ConfigError."""
+    if not settings.uses_tls(name):
+        return None
+    from trio_dynomite.network.issuing import certificates_of  # its library takes a while to import
+
+    return certificates_of(settings, name)
 
 
 def _platform(name: str) -> str:

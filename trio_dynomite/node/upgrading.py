@@ -22,7 +22,7 @@ from trio_dynomite.network.seeds.asking import ANSWER_S
 from trio_dynomite.network.seeds.settings import addresses_in, calling, exchange
 from trio_dynomite.node.store_factory import folder_of
 from trio_dynomite.protocol.messages import Knock
-from trio_dynomite.storage.last_run import is_before_default_tls
+from trio_dynomite.storage.last_run import is_before_default_tls, is_since_default_tls
 
 if TYPE_CHECKING:
     from trio_dynomite.config import Settings
@@ -33,7 +33,10 @@ async def check_defaults(settings: Settings, name: str, certificates: Certificat
     """Raise ConfigError, with the lines that keep the former behaviour, if node `name` needs them."""
     peers, folder = settings.peers, folder_of(settings, name)
     splits = peers.tls is None and settings.peer_tls != NONE and peers.strict
-    locks_out = settings.tls.ports is None and settings.is_reachable(name)
+    # Once a node is upgraded, removing `tls.ports` is the operator's decision.
+    locks_out = (
+        settings.tls.ports is None and settings.is_reachable(name) and not is_since_default_tls(folder)
+    )
     if not (splits or locks_out):
         return
     if is_before_default_tls(folder):

@@ -43,7 +43,12 @@ def is_before_default_tls(folder: Path) -> bool:
     """Whether only versions before 0.6.0 have run in a node's directory. None has in a restored backup."""
     last = read_last_run(folder)
     has_run = last is not None and (last.state != BEHIND or last.write_counter > 0)
-    return has_run and not (folder / _SINCE_DEFAULT_TLS).exists()
+    return has_run and not is_since_default_tls(folder)
+
+
+def is_since_default_tls(folder: Path) -> bool:
+    """Whether 0.6.0 or a later version has run there."""
+    return (folder / _SINCE_DEFAULT_TLS).exists()
 
 
 def write_last_run(folder: Path, engine: str, state: str, place: str = "", write_counter: int = 0) -> None:
