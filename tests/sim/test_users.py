@@ -1,5 +1,6 @@
 """Users through restarts and reloads: the last change counts, whether by a command or in a file."""
 
+from random import Random
 from typing import Any
 
 import pytest
@@ -331,3 +332,31 @@ def test_a_change_without_a_quorum_is_in_force_but_not_confirmed() -> None:
     assert cluster.ask("a1", "ACL DELUSER shop").startswith("UNKNOWN")
     assert accepted(cluster, "a1") == [""]
     assert cluster.ask("a1", "ACL SETUSER other", level="DC_ONE") == "OK"
+
+
+@pytest.mark.sampled
+@pytest.mark.parametrize("seed", range(4))
+def test_only_the_last_password_works_after_random_changes_and_restarts(seed: int) -> None:
+    rng, cluster = Random(seed), with_file("0", seed=seed)
+    cluster.start_proxies("p1")
+    nodes, files, last = ["a1", "b1", "c1"], ["0"], "0"
+    for step in map(str, range(1, 12)):
+        absent, one, _ = rng.sample(nodes, 3)
+        cluster.kill(absent)
+        cluster.wait(0.5)
+        if rng.random() < 0.5:
+            assert cluster.ask(rng.choice([one, "p1"]), f"ACL SETUSER shop resetpass >{step}") == "OK"
+        else:
+            files.append(step)
+            edit(cluster, step, one)
+        if rng.random() < 0.3:
+            cluster.wipe(absent)
+            cluster.configure(file_with(rng.choice(files)), on=absent)
+        if rng.random() < 0.5:
+            cluster.kill(" ".join(cluster.running), power=True)
+        before, last = last, step
+        start_all(cluster)
+        cluster.wait(1.0)
+        for name in (*nodes, "p1"):
+            replies = cluster.ask_each(name, [f"AUTH shop {word}" for word in (last, before)])
+            assert [reply == "OK" for reply in replies] == [True, False], (name, step)

@@ -1,7 +1,6 @@
 """The users of a node: its file's (`file_users.py`), as the cluster has changed them (`history.py`)."""
 
 from collections.abc import Iterable
-from contextlib import suppress
 
 from attrs import define, field
 from msgspec import msgpack
@@ -199,12 +198,17 @@ class Users:
             if definition == (user and user.definition) or (definition is None and name == DEFAULT):
                 continue
             user = self._known.setdefault(name, User(name))
-            user.reset()
             if definition is None:
-                del self._known[name]
+                self._known.pop(name).reset()
             else:
-                with suppress(ValueError):
-                    user.redefine(definition)
+                _redefine(user, definition)
             changed.append(user)
             self._digest = b""
         return changed
+
+
+def _redefine(user: User, definition: Definition) -> None:
+    try:
+        user.redefine(definition)
+    except ValueError:
+        user.reset()
