@@ -307,7 +307,7 @@ def test_undone_script_does_not_make_a_later_repair_send_the_whole_list(later: l
 def test_a_sync_sends_only_the_keys_that_differ(form: str, storage: str) -> None:
     cluster, keys = SimCluster.started(storage=storage, seed=7), [form % at for at in range(SIZE)]
     with cluster.losing_writes("c1", keys[::100]):
-        write(cluster, "MSET " + " ".join([f"{key} {LONG * 4}" for key in keys]))
+        write(cluster, *[f"SET {key} {LONG * 4}" for key in keys])
     assert len(cluster.stored_keys("c1")) == SIZE - 15
     with repairing(cluster, 2 * LITTLE):
         write_apart(cluster)
