@@ -129,9 +129,9 @@ class Cluster:
         lines += ['[storage]\nengine = "memory"', '[rocksdb]\ndurability = "everysec"']
         lines += ['[consistency]\nread = "DC_QUORUM"\nwrite = "DC_QUORUM"']
         lines += ["[access]\nallow_unprotected = true", '[repair]\ntombstone_grace = "2s"']
-        # The load's clients speak plain text, and the relay reads the first frame of each connection.
-        is_relayed = isinstance(self.lab, RelayLab)
-        lines += ["[tls]\nports = []", *([] if is_relayed else ['[peers]\nsecret = "a secret of the chaos"'])]
+        # Released nodes have no certificates, and the relay reads the first frame of each connection.
+        secret = "" if isinstance(self.lab, RelayLab) else 'secret = "a secret of the chaos"'
+        lines += ["[tls]\nports = []", f'[peers]\ntls = "none"\n{secret}']
         # The load has endless scripts, and each round trip of a sync may wait for one. On a crowded machine,
         # 500 ms of CPU time take 7 s.
         lines += [f'[timeouts]\nscript = "{100 if self.is_crowded else 500}ms"']

@@ -67,7 +67,7 @@ class Listeners:
             listeners: list[Listener], setting: str, ports: tuple[int, int], accept: Accept, refusal: bytes
         ) -> None:
             """Add a listener for each of `ports`; the second one always uses TLS."""
-            with_tls = partial(self._agree, accept, refusal)
+            with_tls: Serve = partial(self._agree, accept, refusal)
             ways: dict[Use, Serve] = {
                 Use.NEVER: _plainly(accept),
                 Use.BEYOND_LOOPBACK: partial(self._by_origin, _plainly(accept), with_tls),
