@@ -198,7 +198,7 @@ def test_only_a_plain_port_beside_one_for_tls_allows_plain_text(
         ("", (6379, 6380), "required", "none"),
         ("port 0\ntls-auth-clients no", (6380, 6380), "none", "none"),
         ("tls-auth-clients Optional\ntls-cluster yes\ntls-replication no", (6379, 6380), "optional", "all"),
-        ("tls-port 0\ntls-replication yes", (6379, 0), "none", "all"),
+        ("tls-port 0\ntls-replication yes", (6379, 6379), "none", "all"),
     ],
 )
 def test_tls_of_redis_is_kept(
