@@ -176,7 +176,7 @@ def test_appends_to_a_memcached_item_with_flags_are_a_conflict(flags: int, is_cu
 
     items = {node.coordinator.keyspace.item(b"k") for node in simulation.nodes.values()}
     assert [item and item[:2] for item in items] == [(b"vx", 7)]
-    assert problems(simulation).keys() == {"writes_discarded", "homes_unchosen"}
+    assert problems(simulation).keys() == {"writes_discarded"}
 
 
 def test_refused_clients_are_a_problem_until_the_statistics_are_reset() -> None:
