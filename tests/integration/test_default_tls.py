@@ -162,7 +162,13 @@ def test_files_of_init_are_all_that_clients_and_our_programs_need(
     lab.output("backup", "--node", "node3")
     lab.output("export", "keys.rdb", "cluster.toml")
     lab.output("cli", "flushall")
-    lab.output("import", "keys.rdb", "cluster.toml")
+    monkeypatch.setenv("TARGET_PASSWORD", password())
+    lab.output("import", "keys.rdb", address := f"{HOSTS[1]}:{PORT}")
+    FILE.rename("elsewhere.toml")
+    assert "beside the cluster's ca.pem" in lab.run("import", "keys.rdb", address).stderr
+    lab.output("import", "keys.rdb", f"rediss://{address}?tls_ca=elsewhere.pem")
+    Path("elsewhere.pem").rename("ca.pem")
+    lab.output("import", "keys.rdb", address)
     lab.launch("proxy", "proxy", "--seeds", f"{HOSTS[0]}:{PORT + 1}", "--secret-file", "cluster.secret")
     lab.wait_ready("proxy")
     with client("127.0.0.1", 6379, ca=None) as application:

@@ -5,8 +5,10 @@ import pytest
 from tests.integration import forking
 from tests.integration.cluster import QUORUM, Writers, assert_kept, primary_of
 from tests.integration.released_data import READS, WRITES, sections
+from tests.integration.test_homes import advised, problem
 from tests.integration.test_upgrade import run_this, start_released, upgrade
 from tests.released import LATEST
+from trio_dynomite.testing.local import wait_until
 from trio_dynomite.testing.sections import QUICK
 
 pytestmark = pytest.mark.integration
@@ -69,11 +71,13 @@ def test_snapshots_of_the_last_release_become_the_data_of_rocksdb(make_cluster, 
 
 @pytest.mark.thorough
 def test_datacenters_of_the_last_release_stay_without_a_home_and_are_warned(make_cluster):
-    cluster = start_released(make_cluster({"west": [1, 1], "east": [1, 1]}, BARE, start=False), LATEST)
+    cluster = start_released(make_cluster({"east": [1, 1], "west": [1, 1]}, BARE, start=False), LATEST)
+    (cluster.directory / "cluster.token").write_text("an admin token")
 
     with Writers([cluster["node1"], cluster["node2"]], QUORUM) as writers:
         upgrade(cluster, writers)
     restart(cluster)
 
-    status = forking.run("status", cwd=cluster.directory)
-    assert "No default home is chosen" in " ".join((status.stdout + status.stderr).split())
+    assert advised(cluster["node1"], "homes_unchosen") == ["home", "east"]
+    assert forking.run("home", "none", cwd=cluster.directory).returncode == 0
+    wait_until(lambda: not problem(cluster["node1"], "homes_unchosen"), "the warning has ended")

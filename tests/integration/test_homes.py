@@ -55,7 +55,6 @@ def advised(node: LocalNode, kind: str) -> list[str]:
 @pytest.mark.thorough
 def test_the_advice_leads_from_lost_writes_to_a_home(cluster, operator) -> None:
     west, east = cluster["node1"], cluster["node4"]
-    assert advised(west, "homes_unchosen") == ["home", "west"]
     assert get(west, "/api/cluster").json()["status"] == "ok"
 
     def conflict():
@@ -71,8 +70,6 @@ def test_the_advice_leads_from_lost_writes_to_a_home(cluster, operator) -> None:
     assert homes["rules"] == [{"prefix": "jobs:", "database": None, "home": "west", "target": "west"}]
     assert [node.command("RPUSH", "jobs:new", "exact") for node in cluster] == [1, 2, 3, 4, 5, 6]
     assert problem(west, "writes_discarded")["arguments"] == []
-    assert operator(west, "home", "none")[0] == 0
-    wait_until(lambda: not problem(west, "homes_unchosen"), "the warning has ended")
 
     code, said = operator(west, "remove", "node1", "node2", "node3", "--force")
     assert (code, "--from west" in said) == (1, True)

@@ -86,8 +86,7 @@ def _nodes(options: Namespace, typed: tuple[str, int] | None) -> tuple[list[tupl
             raise RefusedError(f"There is no {path} here: name a node, as in 127.0.0.1:8102", MISUSE)
         return [typed], trust if options.ca else None
     from trio_dynomite.config import load
-    from trio_dynomite.config.addresses import is_loopback
-    from trio_dynomite.config.reaching import client_ports, shown_certificate
+    from trio_dynomite.config.reaching import client_ports, has_tls_at, shown_certificate
 
     try:
         settings = load(path, os.environ, base_port=options.port, needs_secrets=False)
@@ -96,10 +95,7 @@ def _nodes(options: Namespace, typed: tuple[str, int] | None) -> tuple[list[tupl
             return [typed], None
         raise RefusedError(str(error), MISUSE) from None
     ports = client_ports(settings)
-    has_tls = ports.has_tls and (typed is None or typed[1] in [port for _, port in ports.addresses])
-    if typed is not None and settings.tls.ports is None and not is_loopback(typed[0]):
-        # Also the other ports of a node, and those of nodes that have joined on its machine.
-        has_tls = has_tls or typed[0] in [node.announced for node in settings.nodes]
+    has_tls = ports.has_tls if typed is None else has_tls_at(settings, *typed)
     places = [typed] if typed else list(ports.addresses)
     if not (has_tls or options.ca):
         return places, None

@@ -27,6 +27,16 @@ def client_ports(settings: Settings) -> Ports:
     return Ports(tuple([(member.host, member.client_port) for member in members]), has_tls=False)
 
 
+def has_tls_at(settings: Settings, host: str, port: int) -> bool:
+    """Whether a Redis client needs TLS at an address that an operator has typed."""
+    ports = client_ports(settings)
+    if ports.has_tls and port in [number for _, number in ports.addresses]:
+        return True
+    # Also the other ports of a node, and the nodes that have joined, which the file does not list.
+    has_remote_nodes = any([settings.is_reachable(node.name) for node in settings.nodes])
+    return settings.tls.ports is None and has_remote_nodes and not is_loopback(host)
+
+
 def admin_ports(settings: Settings) -> tuple[list[int], Use]:
     """Where HTTP is served, a port of each node, 0 for none: with TLS if all nodes have a port for it."""
     nodes = settings.nodes

@@ -30,6 +30,8 @@ PORTS = ("client_port", "memcached_port", "admin_port", "sentinel_port")
 """Ports that can speak TLS instead of plain text."""
 FILES = {"ca": "certs/ca.pem", "cert": "certs/{node}.pem", "key": "certs/{node}.key"}
 """Where the operator's own certificates are, unless the file says otherwise."""
+TLS_ONLY = "this port speaks TLS only"
+"""What a client is told that sends plain text."""
 CA_FOR_CLIENTS = "ca.pem"
 """Where `init` writes the CA of the secret, beside the configuration."""
 HERE = ("localhost", "127.0.0.1", "::1")

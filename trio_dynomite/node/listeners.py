@@ -11,7 +11,7 @@ import trio
 from attrs import define, field
 
 from trio_dynomite.config.addresses import host_of, is_loopback
-from trio_dynomite.config.security import Use
+from trio_dynomite.config.security import TLS_ONLY, Use
 from trio_dynomite.errors import DynomiteError
 from trio_dynomite.logs import get_logger
 from trio_dynomite.network.hub.handshakes import Handshakes
@@ -34,9 +34,9 @@ if TYPE_CHECKING:
 Accept = Callable[["Channel | TlsPipe", "Channel", str], None]
 """Called with a connection, the channel below it, and the client's address."""
 Serve = Callable[["Channel", str], None]
-_PLAIN_REDIS = error("ERR this port speaks TLS only")
+_PLAIN_REDIS = error(f"ERR {TLS_ONLY}")
 _TOO_MANY = error("ERR max number of clients reached")
-_PLAIN_MEMCACHED = b"SERVER_ERROR this port speaks TLS only\r\n"
+_PLAIN_MEMCACHED = f"SERVER_ERROR {TLS_ONLY}\r\n".encode()
 
 log = get_logger()
 

@@ -1,16 +1,21 @@
 """Parse the source and the target of an import."""
 
 import os
+from contextlib import suppress
 from pathlib import Path
+from typing import Any
 
 from attrs import evolve
 
+from trio_dynomite.cli._options import FILE
 from trio_dynomite.client.errors import DataError
 from trio_dynomite.client.options import PORT, Options, make_options, parse_url
 from trio_dynomite.config import load
-from trio_dynomite.config.reaching import client_ports, client_tls
+from trio_dynomite.config.addresses import is_loopback
+from trio_dynomite.config.reaching import client_ports, client_tls, has_tls_at
 from trio_dynomite.config.secrets import secret_in
-from trio_dynomite.errors import MigrationError
+from trio_dynomite.config.security import CA_FOR_CLIENTS
+from trio_dynomite.errors import ConfigError, MigrationError
 from trio_dynomite.network.issuing import trusted
 
 _REDIS_PORT = 6379
@@ -41,8 +46,24 @@ def target_options(text: str, variable: str = TARGET_PASSWORD, base_port: int | 
     """The connection settings of a cluster, from a node's address or a configuration file.
 
     Raises MigrationError and ConfigError."""
-    options = _of_configuration(Path(text), base_port) if is_configuration(text) else _options(text, PORT)
-    return _with_password(options, variable)
+    if is_configuration(text):
+        return _with_password(_of_configuration(Path(text), base_port), variable)
+    options = _options(text, PORT)
+    return _with_password(evolve(options, **_tls_from_here(options, base_port)), variable)
+
+
+def _tls_from_here(options: Options, base_port: int | None) -> dict[str, Any]:
+    """The TLS settings for a node's address, from the cluster's files in the working directory."""
+    host, port = options.seeds[0]
+    if options.tls_ca or not port:  # a Unix socket has none
+        return {}
+    with suppress(ConfigError):
+        settings = load(FILE, os.environ, base_port=base_port, needs_secrets=False)
+        if has_tls_at(settings, host, port):
+            return client_tls(settings, trusted(settings, FILE), _can_read)
+        return {}
+    has_ca = os.path.exists(CA_FOR_CLIENTS) and (options.tls or not is_loopback(host))
+    return {"tls": True, "tls_ca": CA_FOR_CLIENTS} if has_ca else {}
 
 
 def ignored_in(options: Options) -> str:

@@ -22,6 +22,8 @@ from trio_dynomite.client.topology import Address
 from trio_dynomite.client.transport import tls_context
 from trio_dynomite.commands.dump.export import Request
 from trio_dynomite.commands.refusals import NO_DATABASE
+from trio_dynomite.config.addresses import is_loopback
+from trio_dynomite.config.security import TLS_ONLY
 from trio_dynomite.errors import MigrationError
 from trio_dynomite.membership.seeds import joined
 from trio_dynomite.protocol.replies import REFUSALS
@@ -172,6 +174,8 @@ class Server:
                 if not left:
                     raise
                 self._seed += 1
+        if not options.tls and self.address[1] and not is_loopback(self.address[0]):
+            await self._check_plain_text()
         if options.password:
             names = [options.username] if options.username else []
             self.checked("AUTH", *await self._exchange([("AUTH", *names, options.password)]))
@@ -179,6 +183,15 @@ class Server:
             self.checked(LEVEL, *await self._exchange([(LEVEL, options.level)]))
         if self.greeting:
             await self._exchange(self.greeting)
+
+    async def _check_plain_text(self) -> None:
+        """Raise MigrationError if the server is a node that needs TLS, before the password is sent."""
+        (reply,) = await self._exchange([("PING",)])
+        if is_error(reply) and TLS_ONLY in str(reply):
+            raise MigrationError(
+                f"{self.name} needs TLS: run the command beside the cluster's ca.pem, or give a URL such as"
+                f" rediss://{self.name}?tls_ca=ca.pem"
+            )
 
     async def _probe(self) -> None:
         """Raise LostError if the server hangs: its system accepts connections all the same."""
