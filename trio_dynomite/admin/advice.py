@@ -290,7 +290,7 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             "{name} may have lost its latest writes",
             "Like most replicas of its keys, it has started from a backup, after a crash, or on a storage"
             " server that has restarted.",
-            "If such writes must stay, add racks, or use RocksDB with rocksdb.durability = always.",
+            "To prevent that, keep the default storage, or add racks.",
         ),
         "range_lost": Advice(
             WARNING,

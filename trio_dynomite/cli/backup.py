@@ -82,13 +82,13 @@ def run(options: Namespace) -> int:
 
 def password(options: Namespace) -> str | None:
     """The password from `--password-file`, the environment, or the configuration."""
-    from trio_dynomite.config.secrets import secret_in
+    from trio_dynomite.config.secrets import password_in
 
     if options.password_file is not None:
         return read_secret("--password-file", options.password_file)
     if given := os.environ.get(PASSWORD):
         return given
-    return None if options.user else secret_in(options.file, os.environ, "access", "requirepass")
+    return None if options.user else password_in(options.file, os.environ)
 
 
 def _tls(options: Namespace) -> tuple[Mapping[str, Any], Mapping[str, int]]:

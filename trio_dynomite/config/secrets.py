@@ -61,15 +61,29 @@ def _default_admin_token(tree: dict[str, Any], folder: Path) -> None:
 
 def secret_in(path: str | Path, environ: Mapping[str, str], section: str, key: str) -> str | None:
     """Read a secret in clear text; `Settings` has only its hash. None if it is hashed or unavailable."""
+    return _clear(_resolved(path, environ).get(section, {}).get(key))
+
+
+def password_in(path: str | Path, environ: Mapping[str, str]) -> str | None:
+    """The same for the password of the default user, who may have a table among the users."""
+    access = _resolved(path, environ).get("access", {})
+    own = [user.get("password") for user in access.get("users", []) if user.get("name") == "default"]
+    return _clear(own[0] if own else access.get("requirepass"))
+
+
+def _resolved(path: str | Path, environ: Mapping[str, str]) -> dict[str, Any]:
     try:
         tree = read_file(Path(path))
     except ConfigError:  # a command that is given an address needs no file
-        return None
+        return {}
     apply(tree, environ, ())
-    if (section, key) in dict(resolve(tree, environ, Path(path).parent)):
-        return None
-    found = tree.get(section, {}).get(key)
-    return found if isinstance(found, str) and not found.startswith("sha256:") else None
+    resolve(tree, environ, Path(path).parent)
+    return tree
+
+
+def _clear(found: object) -> str | None:
+    is_clear = isinstance(found, str) and found != UNKNOWN and not found.startswith("sha256:")
+    return str(found) if is_clear else None
 
 
 def visible(overrides: Iterable[str]) -> Iterator[str]:

@@ -78,6 +78,8 @@ def leftovers_of(settings: Settings, name: str) -> Leftovers:
     setting = switch if has_data(path, engine) and not has_own else "storage.engine"
     if engine == EXTERNAL and has_data(path, kinds.REDIS):
         setting = "redis.address"
+    if text and engine == kinds.MEMORY and has_data(path, kinds.ROCKSDB):
+        text += " (it is also that of a file with snapshots or an eviction policy, and no storage.engine)"
     may_have_own = has_own or engine == EXTERNAL
     return Leftovers(text, setting, are_newer, bool(text) and (are_newer or not may_have_own))
 

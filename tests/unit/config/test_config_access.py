@@ -7,6 +7,7 @@ import pytest
 
 from trio_dynomite.access.users import Users
 from trio_dynomite.config import Settings, load
+from trio_dynomite.config.secrets import password_in
 from trio_dynomite.errors import ConfigError
 
 NODE = '\n[[nodes]]\nname = "a"\nrack = "r"\nclient_port = 1\npeer_port = 2\nadmin_port = 3\n'
@@ -185,3 +186,11 @@ def test_remote_access_without_password_needs_an_opt_in(
         ((path, message),) = file.problems(text + "\n", more=more)
         assert path == "access.requirepass"
         assert message.startswith(f"missing, while other machines can reach a ({host})")
+
+
+@pytest.mark.parametrize("owner", ["[access]\nrequirepass", '[[access.users]]\nname = "default"\npassword'])
+def test_commands_find_the_password_of_the_default_user(file: File, owner: str) -> None:
+    file.load(f'{owner} = {{ env = "WORD" }}\n' + node("a"), {"WORD": "a long one"})
+
+    assert password_in(file.path, {"WORD": "a long one"}) == "a long one"
+    assert password_in(file.path, {}) is None

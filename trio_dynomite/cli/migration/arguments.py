@@ -7,19 +7,19 @@ from typing import Any
 
 from attrs import evolve
 
-from trio_dynomite.cli._options import FILE
 from trio_dynomite.client.errors import DataError
 from trio_dynomite.client.options import PORT, Options, make_options, parse_url
 from trio_dynomite.config import load
 from trio_dynomite.config.addresses import is_loopback
 from trio_dynomite.config.reaching import client_ports, client_tls, has_tls_at
-from trio_dynomite.config.secrets import secret_in
+from trio_dynomite.config.secrets import password_in
 from trio_dynomite.config.security import CA_FOR_CLIENTS
 from trio_dynomite.errors import ConfigError, MigrationError
 from trio_dynomite.network.issuing import trusted
 
 _REDIS_PORT = 6379
 _PORT_MAX = 65535
+_HERE = "cluster.toml"
 SOURCE_PASSWORD, TARGET_PASSWORD = "SOURCE_PASSWORD", "TARGET_PASSWORD"
 """Environment variables for passwords, which would be visible in the list of processes otherwise."""
 
@@ -58,9 +58,9 @@ def _tls_from_here(options: Options, base_port: int | None) -> dict[str, Any]:
     if options.tls_ca or not port:  # a Unix socket has none
         return {}
     with suppress(ConfigError):
-        settings = load(FILE, os.environ, base_port=base_port, needs_secrets=False)
+        settings = load(_HERE, os.environ, base_port=base_port, needs_secrets=False)
         if has_tls_at(settings, host, port):
-            return client_tls(settings, trusted(settings, FILE), _can_read)
+            return client_tls(settings, trusted(settings, _HERE), _can_read)
         return {}
     has_ca = os.path.exists(CA_FOR_CLIENTS) and (options.tls or not is_loopback(host))
     return {"tls": True, "tls_ca": CA_FOR_CLIENTS} if has_ca else {}
@@ -96,4 +96,4 @@ def _of_configuration(path: Path, base_port: int | None) -> Options:
     ports = client_ports(settings)
     tls = client_tls(settings, trusted(settings, path), _can_read) if ports.has_tls else {}
     options = Options(seeds=ports.addresses, **tls)
-    return evolve(options, password=secret_in(path, os.environ, "access", "requirepass") or "")
+    return evolve(options, password=password_in(path, os.environ) or "")
