@@ -189,8 +189,8 @@ def test_remote_access_without_password_needs_an_opt_in(
 
 
 @pytest.mark.parametrize("owner", ["[access]\nrequirepass", '[[access.users]]\nname = "default"\npassword'])
-def test_commands_find_the_password_of_the_default_user(file: File, owner: str) -> None:
-    file.load(f'{owner} = {{ env = "WORD" }}\n' + node("a"), {"WORD": "a long one"})
+def test_commands_find_the_password_of_the_default_user(tmp_path: Path, owner: str) -> None:
+    (file := tmp_path / "cluster.toml").write_text(f'{owner} = {{ env = "WORD" }}{NODE}')
 
-    assert password_in(file.path, {"WORD": "a long one"}) == "a long one"
-    assert password_in(file.path, {}) is None
+    assert password_in(file, {"WORD": "a long one"}) == "a long one"
+    assert password_in(file, {}) is None
