@@ -523,7 +523,7 @@ class NewView(NodeCall):
 
 
 class IsBusy(NodeCall):
-    """Tells a proxy what a node has said by datagram."""
+    """Tells a proxy that a node is busy: the sender, or one that has said so by datagram."""
 
     name = b"is busy"
     node: str

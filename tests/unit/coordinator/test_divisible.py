@@ -6,7 +6,7 @@ import pytest
 
 from tests.sim.test_atomic_commands import KEYS, MGET, SIX, mset
 from trio_dynomite.coordinator.forwarding import serving
-from trio_dynomite.coordinator.locks import spanning
+from trio_dynomite.coordinator.locks import spanning, txn_coordinator
 from trio_dynomite.coordinator.requests.internal_commands import INTERNAL, WITH_DIGEST
 from trio_dynomite.testing.sim_cluster import SimCluster
 
@@ -27,3 +27,20 @@ def test_read_takes_locks_if_a_node_returns_no_digest(monkeypatch: pytest.Monkey
     cluster = SimCluster.started(SIX, has_core=False)
     assert cluster.ask("a1", *[f"SET {key} {key}" for key in KEYS], MGET) == KEYS
     assert cluster.total("keys_borrowed") == len(KEYS)
+
+
+@pytest.mark.parametrize("node", ["a1", "p1"])
+def test_write_may_lock_its_keys_for_longer_than_the_request_timeout(
+    node: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(txn_coordinator, "WINDOW", 2)
+    cluster = SimCluster.started()
+    cluster.start_proxies("p1")
+    cluster.wait(1)
+    client, keys = cluster.connect(node), [f"k{number}" for number in range(70)]
+    assert client.ask(["MSET", *[word for key in keys[:8] for word in (key, 1)]]) == "OK"
+    cluster.delay("b1", "a1 c1", 0.1)
+    began_s, replies = cluster.now_s, client.send(["DEL", *keys])
+    cluster.wait_until(lambda: replies, 30, every_s=0.5)
+    assert replies == [8]
+    assert cluster.now_s - began_s > 8

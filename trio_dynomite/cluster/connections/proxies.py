@@ -147,10 +147,24 @@ class Proxies:
             if (acceptor := self._acceptors.get(peer)) is not None:
                 if max(acceptor.heard_s, roster.busy.busy_s) < then_s:
                     acceptor.pipe.close("it is silent")
+                elif peer.presence.heard_busy_s < roster.busy.busy_s:
+                    self._confirm_busy(peer)
             elif peer.presence.since_s < roster.turn.mono_s - _REMEMBERED * down_after_s:
                 del roster.proxies[peer.name]
                 self.on_forgotten(peer)
         self.tell_view()
+
+    def _confirm_busy(self, peer: Peer) -> None:
+        """Find out that a proxy knows of long work here, and so still waits for its requests.
+
+        A node shows that by answering a later ping, but a proxy gets no regular ones."""
+        busy_s = self.roster.busy.busy_s
+
+        def answered(answer: object) -> None:
+            if answer is not LOST:
+                peer.presence.heard_busy(busy_s)
+
+        self.roster.broadcasts.send(peer, IsBusy(self.roster.node.name), answered, is_ahead=True)
 
     def follow_majority(self) -> None:
         """End the connections once when this node loses the majority, which the proxies may still reach.

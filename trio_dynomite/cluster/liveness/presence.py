@@ -46,7 +46,7 @@ class Presence:
     busy_s: float = -inf
     """Monotonic time at which it last said that it is busy (`busy.py`)."""
     heard_busy_s: float = -inf
-    """The last time at which this node said so, and the peer has answered a later ping."""
+    """The last time at which this node said so, and the peer has answered a later ping or call."""
     expected_until_s: float = 0.0
     """In a plain cache: the monotonic time until which this node waits for a link to it; 0: it does not."""
 
