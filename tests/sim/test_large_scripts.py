@@ -24,7 +24,7 @@ def with_jobs(nodes: str) -> tuple[SimCluster, SimClient]:
     cluster = SimCluster.started(nodes)
     cluster.set_script_speed("", 0)
     client = cluster.connect("c1")
-    client.ask("MSET " + " ".join([f"job:{at} 1" for at in range(JOBS)]), ["RPUSH", "jobs", *range(JOBS)])
+    client.ask(*[f"SET job:{at} 1" for at in range(JOBS)], ["RPUSH", "jobs", *range(JOBS)])
     return cluster, client
 
 
