@@ -67,9 +67,14 @@ def test_a_level_that_needs_more_waits_for_the_primary(nodes, level):
 @pytest.mark.parametrize("listening", ["b1", "c1"])
 def test_only_a_write_with_messages_waits_for_the_primary_to_publish_them(listening):
     cluster, key, client = far_racks()
-    cluster.connect(listening).ask(f"SUBSCRIBE __keyspace@0__:{key}")
+    listener = cluster.connect(listening)
+    listener.ask("HELLO 3")
+    listener.send(f"SUBSCRIBE __keyspace@0__:{key}")
+    cluster.wait(0.5)
     assert round_trips(cluster, client, f"INCR {key}", 1) == 1
     client.ask("CONFIG SET notify-keyspace-events KA")
     cluster.wait(0.5)
 
     assert round_trips(cluster, client, f"INCR {key}", 2) == 2
+    cluster.wait(0.5)
+    assert listener.pushed[-1] == ["message", f"__keyspace@0__:{key}", "incrby"]
