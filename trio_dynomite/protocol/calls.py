@@ -253,8 +253,6 @@ class Block(NodeCall):
     """A time of the receiver's steady clock, after which it must not run."""
     request_id: int = 0
     """As in `GroupEntry`."""
-    only_looks: bool = False
-    """Whether it must answer OK instead of taking something. Nodes of 0.5.0 ignore this."""
 
     @classmethod
     def write_answer(cls, answer: bytes | Queued | None) -> list[Any]:

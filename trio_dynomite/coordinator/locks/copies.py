@@ -22,7 +22,7 @@ from attrs import define, field
 from trio_dynomite.coordinator.execute import Executor
 from trio_dynomite.coordinator.locks.messages import WINDOW
 from trio_dynomite.coordinator.replication.messages import Message
-from trio_dynomite.coordinator.requests.internal_commands import KEYS_MAX, Reach
+from trio_dynomite.coordinator.requests.internal_commands import Reach
 from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.digests import mixed
 from trio_dynomite.data.effect import FIELDS, PATCH, Flat, record_effect, unpack_record
@@ -43,6 +43,8 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
     from trio_dynomite.protocol.calls import Copy
 
+KEYS_MAX = 100_000
+"""The most keys that one request may lock."""
 KEPT_S = 30.0
 _KEPT_BYTES = 256 << 20
 """How long the copy of a large value stays after its lock, and how much memory all of these take at most."""

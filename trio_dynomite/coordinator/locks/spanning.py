@@ -33,6 +33,7 @@ from attrs import define, field
 from trio_dynomite.cluster.replication.batch import is_unknown, nothing_done
 from trio_dynomite.commands.spec import CommandSpec, Gather, Routing
 from trio_dynomite.coordinator.forwarding.forward import Forward
+from trio_dynomite.coordinator.locks.copies import KEYS_MAX
 from trio_dynomite.coordinator.locks.txn_coordinator import NOT_LOCKED
 from trio_dynomite.coordinator.multi_key import atomic, scatter
 from trio_dynomite.coordinator.replication.tail import RACKS
@@ -41,7 +42,6 @@ from trio_dynomite.coordinator.requests.announcements import of_script, refusal_
 from trio_dynomite.coordinator.requests.internal_commands import (
     BEHIND,
     BLOCKED_BY_LOCK,
-    KEYS_MAX,
     LISTS,
     ON_TXN_COORDINATOR,
     SPAN,

@@ -29,11 +29,11 @@ from trio_dynomite.cluster.links.clocks import PROMPT_S
 from trio_dynomite.cluster.replication.batch import nothing_done
 from trio_dynomite.coordinator.limits.eviction import refusal_when_full
 from trio_dynomite.coordinator.locks.commit_log import CommitLog
-from trio_dynomite.coordinator.locks.copies import SAMPLE, Copies, Draw, Run
+from trio_dynomite.coordinator.locks.copies import KEYS_MAX, SAMPLE, Copies, Draw, Run
 from trio_dynomite.coordinator.locks.ledger import Ledger
 from trio_dynomite.coordinator.locks.messages import WINDOW, level_on, may_write
 from trio_dynomite.coordinator.locks.search import Search, StandIns
-from trio_dynomite.coordinator.requests.internal_commands import BEHIND, KEYS_MAX, inner_of, note_passed
+from trio_dynomite.coordinator.requests.internal_commands import BEHIND, inner_of, note_passed
 from trio_dynomite.coordinator.requests.request import Request, over_limit
 from trio_dynomite.coordinator.requests.request_id import UNDONE
 from trio_dynomite.coordinator.requests.safe_levels import compare_keys

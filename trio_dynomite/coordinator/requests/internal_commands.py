@@ -45,8 +45,6 @@ ON_TXN_COORDINATOR = (
     " with the pattern's hash tag (with four racks or more, in EVAL_RO), or call KEYS or SCAN outside"
 )
 CROSS_SLOT = error("CROSSSLOT Keys in request don't hash to the same slot")
-KEYS_MAX = 100_000
-"""The most keys that one request may lock."""
 _PASSED_MAX = 10_000
 
 
