@@ -25,12 +25,15 @@ def test_tombstones_stay_until_the_down_replica_has_them(
     )
     first, second, away = cluster
     with client(first, QUORUM) as connected:
-        connected.mset({f"key:{number}": "v" for number in range(KEYS)})
+        keys = [f"key:{number}" for number in range(KEYS)]
+        for key in keys:  # one by one, since the locks of a transaction leave tombstones, too
+            connected.set(key, "v")
         connected.sadd("set", *range(100))
         connected.incrby("counter", 5)
         away.kill()
         wait_missed(cluster, away)
-        connected.delete(*[f"key:{number}" for number in range(KEYS)], "counter")
+        for key in (*keys, "counter"):
+            connected.delete(key)
         connected.srem("set", *range(50))
         rounds = stat(first, "tombstone_rounds")
         wait_until(lambda: stat(second, "repair_comparisons") > 30, "the others have compared for a while")
