@@ -15,12 +15,14 @@ from contextlib import ExitStack
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+import ifaddr
 import msgspec
 import trio
 from attrs import define, field
 from cryptography import x509
 
 from trio_dynomite.cluster.links.broadcast import Common, Entries, Topic
+from trio_dynomite.config.addresses import is_wildcard
 from trio_dynomite.config.secrets import UNKNOWN
 from trio_dynomite.config.security import CA_FOR_CLIENTS, NONE
 from trio_dynomite.errors import ConfigError, ConfigProblem
@@ -52,7 +54,14 @@ def certificates_of(settings: Settings, name: str) -> Certificates:
     """Return those of node `name`: the operator's, or else its own. Raises ConfigError."""
     if settings.tls.has_files:
         return InFiles(settings.tls.of_node(name), settings.peers.strict)
-    return Issued.of(settings, name, settings.hosts_of(name), file_of(settings, name))
+    reached_at = _own_addresses() if is_wildcard(settings.node(name).host) else []
+    return Issued.of(settings, name, [*settings.hosts_of(name), *reached_at], file_of(settings, name))
+
+
+def _own_addresses() -> list[str]:
+    """Return the IP addresses of this machine. One of IPv6 comes with its flow and its scope."""
+    found = [one.ip for adapter in ifaddr.get_adapters() for one in adapter.ips]
+    return [one if isinstance(one, str) else one[0] for one in found]
 
 
 def proxy_certificates(settings: Settings) -> Certificates:

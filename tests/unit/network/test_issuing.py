@@ -81,6 +81,16 @@ def test_certificate_has_all_names_and_never_expires() -> None:
         assert certificate.not_valid_after_utc.year == 9999
 
 
+def test_node_that_listens_everywhere_is_trusted_at_the_addresses_of_its_machine(monkeypatch) -> None:
+    adapter = Mock(ips=[Mock(ip="192.0.2.7"), Mock(ip=("2001:db8::7", 0, 0))])
+    monkeypatch.setattr(issuing.ifaddr, "get_adapters", lambda: [adapter])
+    node, ca = certificates_of(settings(b"a secret"), "b"), issuing.of_secret(b"a secret")
+
+    assert is_trusted(node, ca, "192.0.2.7")
+    assert is_trusted(node, ca, "2001:db8::7")
+    assert not is_trusted(node, ca, "192.0.2.8")
+
+
 def test_peers_need_a_certificate_of_the_present_secret() -> None:
     former = certificates_of(settings(b"one"), "b")
     certificates_of(settings(b"one"), "a")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+import ssl
 import time
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
@@ -26,6 +27,7 @@ from trio_dynomite.config.addresses import is_loopback
 from trio_dynomite.config.security import TLS_ONLY
 from trio_dynomite.errors import MigrationError
 from trio_dynomite.membership.seeds import joined
+from trio_dynomite.network.hub.tls import reason_of
 from trio_dynomite.protocol.replies import REFUSALS
 
 _RECEIVE = 1 << 18
@@ -414,6 +416,8 @@ def _reason(error: BaseException) -> str:
     """The cause in the system's words. Trio groups the errors of all attempts."""
     if isinstance(error.__cause__, BaseExceptionGroup):
         return _reason(error.__cause__.exceptions[0])
+    if isinstance(error.__cause__, ssl.SSLError):
+        return reason_of(error.__cause__)
     if isinstance(error, OSError) and error.errno is not None and error.errno > 0:
         return os.strerror(error.errno).lower()
     return str(getattr(error, "strerror", None) or error).lower()
