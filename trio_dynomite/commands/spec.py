@@ -144,6 +144,9 @@ class CommandSpec:
     builds: bool | Callable[[list[bytes]], bool] = True
     """Whether a write builds on the value, so that it would make an incomplete one where the key is missing.
     Others make no key, or replace it completely."""
+    needs_values: bool = True
+    """False if it only needs to know whether its keys exist and when they expire, and replaces or deletes
+    those that it writes. Then key locks do not fetch the values."""
     adds_from: int = 0
     """The index of the first element or option, if the elements can be added in several requests."""
 

@@ -1008,6 +1008,8 @@ class LockKeys(NodeCall):
     fencing_token: bytes
     keys: list[bytes]
     digests: list[int]
+    without_values: tuple[bytes, ...] = ()
+    """The keys of which an outline is enough (`locks/copies.py`). A node of 0.5.0 sends their values."""
 
 
 class Applied(Fields):

@@ -42,7 +42,7 @@ def _whole_source(args: list[bytes]) -> Uses:
 
 
 _spec = partial(spec, categories="keyspace")
-_summed = partial(_spec, keys=ALL_KEYS, routing=Routing.SUM)
+_summed = partial(_spec, keys=ALL_KEYS, routing=Routing.SUM, needs_values=False)
 _object = partial(_spec, keys=AFTER_SUBCOMMAND)
 _restores = partial(spec, categories="keyspace dangerous", waits_if=dump.is_long)
 _sorts = partial(

@@ -24,6 +24,7 @@ def _set_accesses(args: list[bytes]) -> list[Access]:
 
 
 _spec = partial(spec, categories="string")
+_replaces = partial(_spec, keys=(1, -1, 2), needs_values=False)
 _gets = partial(_spec, uses=each(Span(0, -1), 1, 2), walks=True)
 
 STRING_SPECS = (
@@ -45,9 +46,11 @@ STRING_SPECS = (
         uses=each(Span(0, -1)),
         walks=True,
     ),
-    _spec("mset", -3, "write denyoom", strings.mset, keys=(1, -1, 2), routing=Routing.SCATTER, builds=False),
-    _spec("msetnx", -3, "write denyoom", strings.msetnx, keys=(1, -1, 2)),
-    _spec("msetex", -4, "write denyoom movablekeys", strings.msetex, keys=NO_KEYS, keys_of=keys_after(1, 2)),
+    _replaces("mset", -3, "write denyoom", strings.mset, routing=Routing.SCATTER, builds=False),
+    _replaces("msetnx", -3, "write denyoom", strings.msetnx),
+    _replaces(
+        "msetex", -4, "write denyoom movablekeys", strings.msetex, keys=NO_KEYS, keys_of=keys_after(1, 2)
+    ),
     _spec("append", 3, "write denyoom fast", strings.append, uses=each(Span(-1, -1), 1, 2)),
     _spec("strlen", 2, "readonly fast", strings.strlen),
     _spec("setrange", 4, "write denyoom", strings.setrange, uses=byte(unit=1)),

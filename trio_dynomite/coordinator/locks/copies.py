@@ -7,6 +7,9 @@ stopped when it finds no more. It may also search until it finds a key that exis
 that was not deleted. So the first trial with very many keys is stopped at a **sample**, which is locked.
 So is the beginning of a later trial that exceeds `KEYS_MAX`. A script that keeps finding keys gets stand-ins
 for them (`search.py`).
+
+A request such as DEL needs only an **outline** of each key: an empty string with the key's expiry time. For
+any other request, such a key counts as not locked, until a write has replaced the outline.
 """
 
 from __future__ import annotations
@@ -202,6 +205,8 @@ class Copies:
     overdue: set[bytes] = field(factory=set)
     """Keys in which a request has met something expired. They are locked again, so that their participants
     report that before any later event."""
+    outlines: set[bytes] = field(factory=set)
+    """Keys whose copies may lack their values."""
     _unsure: set[bytes] = field(factory=set)
     """Keys whose participants may lack GC horizons."""
     _executor: Noting = field(init=False)
@@ -223,11 +228,11 @@ class Copies:
     # Records
 
     def digest_of(self, key: bytes) -> int:
-        """Return the digest of a copy; 0 if there is none."""
-        total = self._store.digest_here(self._store.slot_of(key), key)
+        """Return the digest of a copy; 0 if there is none. An outline could have the digest of its value."""
+        total = 0 if key in self.outlines else self._store.digest_here(self._store.slot_of(key), key)
         return total and mixed(total)
 
-    def take(self, key: bytes, copy: Copy) -> bool:
+    def take(self, key: bytes, copy: Copy, *, has_value: bool) -> bool:
         """Take a participant's copy of a key. False: its changes do not fit, and the copy is dropped."""
         store, slot = self._store, self._store.slot_of(key)
         store.on_new = None  # only requests make new keys
@@ -236,6 +241,8 @@ class Copies:
             self._drop(key)
             if copy.record:
                 store.set(slot, key, unpack_record(decode_body(copy.record)))
+                if not has_value:
+                    self.outlines.add(key)
         store.flush_stamps[slot] = max(store.flush_stamps[slot], unpack(copy.flush_stamp))
         store.set_horizon(slot, max(store.horizons[slot], unpack(copy.horizon)))
         (self.inherited.add if copy.is_inherited else self.inherited.discard)(key)
@@ -261,7 +268,7 @@ class Copies:
         """Return an effect with the whole copy of a key, if there is one."""
         slot = self._store.slot_of(key)
         record = self._store.records[slot].get(key)
-        return None if record is None else record_effect(slot, key, record)
+        return None if record is None or key in self.outlines else record_effect(slot, key, record)
 
     def need(self, key: bytes) -> None:
         """Keep the copy of a key that is being locked."""
@@ -275,7 +282,7 @@ class Copies:
         self._unsure.discard(key)
         self._keyspace.uses.pop(key, None)
         size = weight_of_any(key, self._store.records[self._store.slot_of(key)].get(key, ABSENT))
-        if size <= LARGE_BYTES:
+        if size <= LARGE_BYTES or key in self.outlines:
             self._drop(key)
             return False
         self._kept[key] = now_s, size
@@ -293,6 +300,7 @@ class Copies:
 
     def _drop(self, key: bytes) -> None:
         self._keyspace.lapsed.discard(key)
+        self.outlines.discard(key)
         slot = self._store.slot_of(key)
         if key in self._store.records[slot]:
             self._store.forget(slot, key)
@@ -343,6 +351,8 @@ class Copies:
         own.hits, own.misses = own.hits + hits, own.misses + misses
         run.events = undo.close()
         run.effects = [effects[at : at + FIELDS] for at in range(0, len(effects), FIELDS)]
+        if self.outlines:
+            self.outlines -= run.written
         if self._keyspace.lapsed:
             self._report_expiries(run)
         if self.inherited:

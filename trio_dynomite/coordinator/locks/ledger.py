@@ -95,8 +95,8 @@ class Ledger:
     """The effects of all locks."""
     _commits: int = 0
     """Those under way."""
-    _wanted: dict[bytes, None] = field(factory=dict)
-    """Keys to lock."""
+    _wanted: dict[bytes, bool] = field(factory=dict)
+    """Keys to lock, and whether a request needs the value."""
     _urgent: dict[bytes, None] = field(factory=dict)
     """Keys whose effects wait for no wave."""
     _leaving: set[bytes] = field(factory=set)
@@ -148,29 +148,31 @@ class Ledger:
 
     # Requests
 
-    def expect(self, keys: Iterable[bytes]) -> None:
+    def expect(self, keys: Iterable[bytes], *, needs_values: bool) -> None:
         """Lock the missing keys of a request, whose turn may come later."""
         for key in keys:
             if not ((lock := self._lock(key)).serves or lock.is_busy):
-                self._wanted[key] = None
+                self._wanted[key] = needs_values or self._wanted.get(key, False)
 
-    def lacking(self, keys: Iterable[bytes], number: int) -> list[bytes]:
+    def lacking(self, keys: Iterable[bytes], number: int, *, needs_values: bool = True) -> list[bytes]:
         """Return those of some keys that the request with this number may not use yet."""
         locks, overdue = self.locks, self.copies.overdue
+        outlines = self.copies.outlines if needs_values else ()
         return [
             key
             for key in keys
             if key not in locks
             or locks[key].serves < number
+            or key in outlines
             or (key in overdue and locks[key].asked < number)
         ]
 
-    def want(self, keys: Iterable[bytes]) -> None:
+    def want(self, keys: Iterable[bytes], *, needs_values: bool) -> None:
         """Lock keys that a request lacks."""
         locks = self.locks
         for key in keys:
             if not (lock := locks.get(key) or self._lock(key)).is_busy or lock.effects:
-                self._wanted[key] = None
+                self._wanted[key] = needs_values or self._wanted.get(key, False)
 
     def changed(self, keys: Iterable[bytes]) -> list[bytes]:
         """Return those of some locked keys that have effects. The others are returned when they are idle."""
@@ -385,7 +387,7 @@ class Ledger:
             serves = number if replica_set.remote or answer.is_full else inf
             for key, copy in zip(keys, answer.copies, strict=True):
                 lock = self.locks[key]
-                lock.serves = serves if self.copies.take(key, copy) else 0
+                lock.serves = serves if self.copies.take(key, copy, has_value=wanted[key]) else 0
                 lock.is_full, lock.is_awaited, lock.asked = answer.is_full, copy.is_awaited, number
                 lock.since_s = lock.used_s = self._now_s
 
@@ -393,7 +395,10 @@ class Ledger:
             self.locks[key].serves = 0
             self.copies.need(key)
         self._locked += len(keys)
-        call = LockKeys(self._fencing_token(), keys, [self.copies.digest_of(key) for key in keys])
+        wanted = {key: self._wanted[key] for key in keys}
+        digests = [self.copies.digest_of(key) for key in keys]
+        without_values = tuple([key for key in keys if not wanted[key]])
+        call = LockKeys(self._fencing_token(), keys, digests, without_values)
         self._call(replica_set, call, locked)
 
     def _apply(self, replica_set: ReplicaSet, keys: list[bytes], also: Reply | None = None) -> None:

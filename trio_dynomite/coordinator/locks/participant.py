@@ -18,9 +18,10 @@ from trio_dynomite.cluster.replication.batch import Batch
 from trio_dynomite.coordinator.locks.messages import bodies_of, effects_of, may_write
 from trio_dynomite.coordinator.locks.trails import Trails
 from trio_dynomite.coordinator.requests.internal_commands import PROBE
+from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.digests import mixed
 from trio_dynomite.data.effect import OFFER, RECORD, pack_record
-from trio_dynomite.data.record import ABSENT, EXPIRES, STAMP, VALUE, digest, written
+from trio_dynomite.data.record import ABSENT, COUNTS, EXPIRES, STAMP, VALUE, Record, digest, has_body, written
 from trio_dynomite.data.stamp import NODE_BITS, pack
 from trio_dynomite.protocol.calls import Applied, Apply, Copy, LockedKeys, LockKeys, UnlockKeys
 from trio_dynomite.protocol.frames import encode_body
@@ -32,6 +33,20 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.locks.messages import Post
     from trio_dynomite.coordinator.locks.recalls import Recalls
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
+
+_OUTLINE_MS = 3_600_000
+"""No outline is used for so long: a lock that is in use is renewed within seconds."""
+
+
+def _outline_of(record: Record, now_ms: int) -> Record:
+    """Return the record of an empty string that exists as long as this one. Return the record itself if
+    there is nothing to leave out, or if only its fields can tell when a hash ends."""
+    body, until_ms = record[COUNTS], now_ms + _OUTLINE_MS
+    if record[VALUE] is None and not has_body(record):
+        return record
+    if isinstance(body, Cells) and 0 < body.due_ms <= until_ms and body.overdue(until_ms) == body.live:
+        return record
+    return written(record[STAMP], None if record[VALUE] is None else b"", record[EXPIRES])
 
 
 @define(eq=False)
@@ -109,10 +124,11 @@ class Participant:
             inherited_until = (
                 replica_set.succession.ready_clock if self._may_get_late_writes(replica_set) else -1
             )
+            without_values = set(call.without_values)
             for key, kept in zip(call.keys, call.digests, strict=True):
                 slot = store.slot_of(key)
                 expire_before_lock(store, key, keyspace.now_ms)
-                locked.copies.append(self._copy(slot, key, kept, inherited_until))
+                locked.copies.append(self._copy(slot, key, kept, inherited_until, key not in without_values))
                 # A replica acknowledges an offer when it has this version: the transaction coordinator reads
                 # no other.
                 offer = mixed(store.digest_here(slot, key))
@@ -126,7 +142,7 @@ class Participant:
             replica_set, change, lambda failure: answer(None if failure else locked), for_all=True
         )
 
-    def _copy(self, slot: int, key: bytes, kept: int, inherited_until: int) -> Copy:
+    def _copy(self, slot: int, key: bytes, kept: int, inherited_until: int, needs_value: bool) -> Copy:
         """Describe a key for the transaction coordinator, which has the version with the digest `kept`.
 
         `inherited_until`: a late write of an earlier primary may replace a value that is no newer."""
@@ -137,8 +153,9 @@ class Participant:
         now, trail = mixed(digest(record)), self.trails.end(key)
         changes = trail.bodies if trail is not None and trail.digest == kept != now else []
         is_kept = kept != 0 and (kept == now or bool(changes))
+        sent = record if is_kept or needs_value else _outline_of(record, keyspace.now_ms)
         return Copy(
-            None if is_kept else b"" if record is ABSENT else encode_body(pack_record(record)),
+            None if is_kept else b"" if record is ABSENT else encode_body(pack_record(sent)),
             pack(store.flush_stamps[slot]),
             pack(store.horizons[slot]),
             is_inherited=record[VALUE] is not None and record[STAMP] >> NODE_BITS <= inherited_until,

@@ -33,7 +33,7 @@ from trio_dynomite.coordinator.locks.copies import KEYS_MAX, SAMPLE, Copies, Dra
 from trio_dynomite.coordinator.locks.ledger import Ledger
 from trio_dynomite.coordinator.locks.messages import WINDOW, level_on, may_write
 from trio_dynomite.coordinator.locks.search import Search, StandIns
-from trio_dynomite.coordinator.requests.internal_commands import BEHIND, inner_of, note_passed
+from trio_dynomite.coordinator.requests.internal_commands import BEHIND, inner_of, needs_values, note_passed
 from trio_dynomite.coordinator.requests.request import Request, over_limit
 from trio_dynomite.coordinator.requests.request_id import UNDONE
 from trio_dynomite.coordinator.requests.safe_levels import compare_keys
@@ -89,6 +89,8 @@ class Job(Request):
     keys: dict[bytes, None] = field(kw_only=True)
     """The keys that it has declared, and those that its trials have found."""
     post: Post = field(kw_only=True)
+    needs_values: bool = True
+    """If not, the outlines of its keys are enough."""
     name: bytes = b""
     after: bytes = b""
     """The name of its client's request that must run first."""
@@ -198,27 +200,30 @@ class Job(Request):
         self.keys |= dict.fromkeys(new)
         return not is_cut
 
+    def _lacking(self, ledger: Ledger, keys: Iterable[bytes]) -> list[bytes]:
+        return ledger.lacking(keys, self.number, needs_values=self.needs_values)
+
     def acquire(self, ledger: Ledger) -> list[bytes]:
         """Lock the keys that it lacks, or begin to collect them. Return the first ones."""
-        lacking = ledger.lacking(self.keys, self.number)
+        lacking = self._lacking(ledger, self.keys)
         if len(lacking) > WINDOW:
             self.collections += not self.is_collecting
             self.asked, self.missing = [], lacking
             return lacking[:WINDOW]
-        ledger.want(lacking)
+        ledger.want(lacking, needs_values=self.needs_values)
         return lacking
 
     def collect(self, ledger: Ledger, window: int) -> None:
         """Ask for more keys when half of the window has come, so that calls stay large."""
-        asked = ledger.lacking(self.asked, self.number)
+        asked = self._lacking(ledger, self.asked)
         if len(asked) < len(self.asked) or not self.asked:
             self.post.note_progress(self.since_s)
         while self.missing and len(asked) <= window // 2:
             room = window - len(asked)
-            asked += ledger.lacking(self.missing[-room:], self.number)
+            asked += self._lacking(ledger, self.missing[-room:])
             del self.missing[-room:]
         self.asked = asked
-        ledger.want(asked)
+        ledger.want(asked, needs_values=self.needs_values)
 
     def expire(self) -> None:
         """Answer with an error: it has not run.
@@ -303,11 +308,11 @@ class TxnCoordinator:
         job.origin, job.origin_until_ms = int(origin), float(until_ms)
         job.write_level, deadlines, turn = level, self.post.deadlines, self.router.turn
         job.deadline_s = deadlines.within(job.until_ms, turn, job.deadline_s)
-        job.since_s = turn.mono_s
+        job.since_s, job.needs_values = turn.mono_s, needs_values(inner, inner_args)
         job.begin(self.load, deadlines, turn.mono_s)
         self._queue.append(job)
         if self.ledger is not None and len(keys) <= WINDOW:
-            self.ledger.expect(keys)
+            self.ledger.expect(keys, needs_values=job.needs_values)
         self.wake()
         return None
 

@@ -361,6 +361,15 @@ def only_reads(spec: CommandSpec, args: list[bytes]) -> bool:
     return all(one is None or only_reads(one, entry) for one, entry in specs)
 
 
+def needs_values(spec: CommandSpec, args: list[bytes]) -> bool:
+    """As in `CommandSpec`, also for a transaction. WATCH compares the versions of values."""
+    if spec is not TRANSACTION:
+        return spec.needs_values
+    watched, commands = _decode(args[1])
+    specs = (find(entry) for entry in commands if isinstance(entry, list))
+    return bool(watched) or any(one is None or one.needs_values for one in specs)
+
+
 def unpack(reply: bytes) -> Any:
     """Decode the MessagePack value in a bulk string."""
     return _decode(reply[reply.index(b"\n") + 1 : -2])
