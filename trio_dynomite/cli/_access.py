@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import suppress
 from functools import cached_property
 from http.client import HTTPConnection
 from typing import TYPE_CHECKING
+
+from trio_dynomite.cli._running import RefusedError
 
 if TYPE_CHECKING:
     import ssl
@@ -38,6 +41,13 @@ class Access:
         from trio_dynomite.cli import _tls
 
         return _tls.context(self._find_trust())
+
+
+def prepare(place: AdminPort) -> None:
+    """Make the TLS context for a node now. Deriving a CA takes time, which is no silence of that node."""
+    if place.access is not None and place.access.has_tls(place.host):
+        with suppress(RefusedError):  # `connect` reports it
+            _ = place.access.trusted
 
 
 def connect(place: AdminPort, timeout_s: float, on_connected: Callable[[], None]) -> HTTPConnection:

@@ -60,6 +60,8 @@ def ask(asked: Targets, path: str) -> tuple[AdminPort, Any]:
 
     A node that waits for its storage, or that the cluster has not accepted yet, sees an outage where there is
     none. So its document counts only if no other node answers."""
+    from trio_dynomite.cli._access import prepare
+
     answers: SimpleQueue[tuple[AdminPort, Any, str]] = SimpleQueue()
     connected: set[AdminPort] = set()
 
@@ -77,6 +79,7 @@ def ask(asked: Targets, path: str) -> tuple[AdminPort, Any]:
     while len(failures) < len(asked.places):
         is_last = len(waiting) <= 1
         if waiting:
+            prepare(waiting[0])
             threading.Thread(target=one, args=(waiting.pop(0),), daemon=True).start()
             until = time.monotonic() + (_TIMEOUT_S if is_last else _NEXT_S)
         try:
