@@ -68,6 +68,7 @@ def for_each_node(reader: Reader, part: str, folder: str) -> None:
 
 
 def follow_the_runbooks(reader: Reader, folder: str) -> None:
+    assert "the configuration is right" in reader.run("trio-dynomite check", folder=folder)
     assert json.loads(reader.run("/readyz", "--fail")) == {"ready": True, "state": "NORMAL"}
     for part in ("read-consistency", "request-timeout"):
         assert reader.run(part, folder=folder) == "OK\n"
