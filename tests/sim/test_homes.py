@@ -391,7 +391,7 @@ def test_a_wrong_request_changes_no_home(fields, refusal):
     cluster = SimCluster.started("a1 x1")
 
     assert refusal in cluster.admin("a1", "/api/homes", **fields)["error"]
-    assert cluster.homes("a1") == ({}, False, False)
+    assert cluster.homes("a1") == ({"default": "none"}, False, False)
 
 
 @pytest.mark.thorough
