@@ -10,6 +10,12 @@ from trio_dynomite.admin.advice import ADVICE
 from trio_dynomite.cli import _http, _parsers
 
 
+@pytest.fixture(autouse=True)
+def _without_tls(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The places of these tests are only names."""
+    monkeypatch.setattr("trio_dynomite.cli._access.prepare", lambda place: None)
+
+
 @pytest.mark.parametrize(
     ("states", "chosen"), [({"a": "INIT", "b": "NORMAL"}, "b"), ({"a": "INIT"}, "a"), ({"a": "JOINING"}, "a")]
 )
