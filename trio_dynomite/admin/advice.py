@@ -51,22 +51,23 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             WARNING,
             "{name} waits for data that it lacks",
             "{reason}",
-            "Start the nodes that have it. If it is lost, restart {name} once with this option added:",
-            "--set storage.accept_loss=true",
+            "Start the nodes that have it, and mount their disks. If it is lost, give it up:",
+            ("accept-loss",),
         ),
         "no_quorum": Advice(
             WARNING,
             "{name} does not count for quorums",
             "{reason}",
-            f"Start or reconnect the other nodes. {_IF_LOST}",
+            "Start or reconnect the other nodes, and mount their disks. If their data is lost, give it up:",
+            ("accept-loss",),
         ),
         "replicas_deleted": Advice(
             WARNING,
             "{name} may lack writes of nodes that were deleted",
             "These nodes are down, and may have keys or quorum writes that no other has ({raw_reason}). So"
             " they stay in the ring. Until you decide, requests that need them fail, and tombstones grow.",
-            "To get these, start them with their former file. To give them up, restart {name} once with:",
-            "--set storage.accept_loss=true",
+            "To get these, start them with their former file. To give them up:",
+            ("accept-loss",),
         ),
         "writes_in_doubt": Advice(
             CRITICAL,
@@ -80,23 +81,10 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             "Its seeds are missing or silent, or refuse it. It may have the only copy of its writes.",
             "Start the other nodes, or correct cluster.seeds.",
         ),
-        "seeds_silent": Advice(
-            WARNING,
-            "{name} waits for its seeds",
-            "{reason} A running cluster may be there, so it begins no new one.",
-            "Let them answer, or correct cluster.seeds and restart it. Its log has the details.",
-        ),
-        "seeds_unmet": Advice(
-            WARNING,
-            "{name} has never met some of its seeds",
-            "It began without data, and {raw_reason} may have keys that read as absent here.",
-            "Start these nodes, or delete them from cluster.seeds.",
-        ),
         "seeds_lack_others": Advice(
             NOTICE,
             "{name} is its own only seed",
-            "If it loses its data and starts before the others, it begins a new cluster, and keys read as"
-            " absent.",
+            "If its machine is replaced, and it starts before the others, it creates a second cluster.",
             "Add nodes of other machines to its seeds. If they are in its cluster.toml, restart it then.",
         ),
         "loss_accepted": Advice(
@@ -291,12 +279,6 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             "Like most replicas of its keys, it has started from a backup, after a crash, or on a storage"
             " server that has restarted.",
             "To prevent that, keep the default storage, or add racks.",
-        ),
-        "range_lost": Advice(
-            WARNING,
-            "{name} has lost its keys",
-            "It has started with an empty directory, and no replica had them. They read as absent.",
-            "Check storage.path and its volume. Restart the node with its former directory, or a backup.",
         ),
         "members_unstored": Advice(
             WARNING,

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections.abc import Callable
+from typing import TYPE_CHECKING, TypeVar
 
 import trio
 
@@ -25,6 +26,7 @@ if TYPE_CHECKING:
 
     from trio_dynomite.admin.site import Site
 
+T = TypeVar("T")
 DRAIN_S = 30.0
 LEVELS = tuple(level.name for level in Level)
 LOG_LEVELS = ("debug", "info", "warning", "error")
@@ -126,6 +128,33 @@ async def forget(site: Site, request: Request) -> Response:
     return json_reply({"forgotten": name})
 
 
+async def create(site: Site, request: Request) -> Response:
+    """Create the cluster, even if a machine knows of an earlier one."""
+    least, coordinator = (await given(request, _CREATE)).get("nodes", 0), site.coordinator
+    if coordinator.roster.has_served:
+        return json_reply({"created": False})
+    if (known := len(coordinator.own.ring.nodes)) < least:
+        raise RefusedError(409, f"only {known} of {least} nodes have met")
+    if refusal := await _outcome(site, coordinator.cluster.creation.create):
+        raise RefusedError(409, refusal)
+    return json_reply({"created": True})
+
+
+async def accept_loss(site: Site, request: Request) -> Response:
+    """Let all running nodes go on without the data that none of them has."""
+    await given(request, ())
+    return json_reply({"nodes": await _outcome(site, site.coordinator.cluster.losses.accept_everywhere)})
+
+
+async def _outcome(site: Site, act: Callable[[Callable[[T], None]], None]) -> T:
+    if site.coordinator.own.state is NodeState.INIT:
+        raise RefusedError(409, "the node is opening its storage")
+    sending, receiving = trio.open_memory_channel[T](1)
+    site.observer.turn(lambda: act(sending.send_nowait))
+    return await receiving.receive()
+
+
+_CREATE = (Field(name="nodes", meaning="how many nodes must have met", type="integer", is_needed=False),)
 _STATE = (
     Field(
         name="state",
@@ -160,4 +189,6 @@ ENDPOINTS = (
     post("/api/log-level", log_level, "What this node logs, until it starts again", _LOG_LEVEL, errors=()),
     post("/api/repair", repair, "Every node compares its data with the other replicas now", _REPAIR),
     post("/api/forget", forget, "Take a node that never comes back out of the ring", _FORGET, (404, 409)),
+    post("/api/create", create, "Begin an empty cluster, if all its nodes answer and are empty", _CREATE),
+    post("/api/accept-loss", accept_loss, "Give up the data that no running node has"),
 )

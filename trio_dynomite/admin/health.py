@@ -21,7 +21,6 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.coordinator import Coordinator
 
 _HAS_COPIED = "has copied its slots, and waits for other nodes: see `status`"
-_NO_CLUSTER = "if no node has kept its data, delete `joins` or `replaces` from the file of one"
 
 
 def _why_rack_waits(coordinator: Coordinator) -> str:
@@ -42,6 +41,15 @@ def _why_no_tokens(coordinator: Coordinator) -> str:
         _HAS_COPIED if learning.slots and learning.has_copied else "copies the slots of its tokens"
     )
     return from_file.obstacle or f"it {doing}"
+
+
+def _why_keys_wait(coordinator: Coordinator) -> str:
+    data = coordinator.own.data
+    if coordinator.cluster.initial_sync.waits_for:
+        return coordinator.cluster.initial_sync.waits_for
+    if data.no_quorum and coordinator.roster.settings.writes_quorums:
+        return f"a quorum {data.no_quorum}"
+    return "building its indexes: `status` shows the progress" if coordinator.is_indexing() else ""
 
 
 def _why_proxy_is_not_ready(roster: Roster) -> str:
@@ -69,22 +77,20 @@ def why_not_ready(coordinator: Coordinator) -> str:
     if state is NodeState.NORMAL and not coordinator.table.replica_sets[0].order:
         return _why_rack_waits(coordinator) or "its datacenter has no copy of the keys yet"
     if state is NodeState.NORMAL:
-        return "building its indexes: `status` shows the progress" if coordinator.is_indexing() else ""
+        return _why_keys_wait(coordinator)
     if state is NodeState.INIT:
         return "starting: the node is opening its storage"
     if state is NodeState.JOINING and coordinator.cluster.recognition.is_refused:
         peer = next(peer for peer in coordinator.roster.peers.values() if peer.identity.refusal)
         return f"refused by {peer.name}: {peer.identity.refusal}"
-    if coordinator.cluster.initial_sync.waits_for:
-        return coordinator.cluster.initial_sync.waits_for
     members = coordinator.cluster.members
     if state is NodeState.JOINING and not members.table.is_introduced and members.discovery.seeds.refusals:
         address, reason = min(members.discovery.seeds.refusals.items())
         return f"refused by the seed {joined(*address)}: {reason}"
-    if state is NodeState.JOINING and members.founding.begins_no_cluster:
-        return f"joining: no seed has answered; {_NO_CLUSTER}"
+    if coordinator.cluster.initial_sync.waits_for:
+        return coordinator.cluster.initial_sync.waits_for
     if state is NodeState.JOINING:
-        return f"joining: {members.discovery.waits_for or 'the node is waiting for its peers'}"
+        return "joining: the node is waiting for its peers"
     if state is NodeState.STANDBY:
         return "drained or stopping: other nodes serve"
     if coordinator.cluster.clocks.is_off:

@@ -9,9 +9,10 @@ from functools import partial
 from math import inf
 
 from trio_dynomite.cluster.bootstrap.choices import Choices
-from trio_dynomite.cluster.bootstrap.founders import ClusterId
+from trio_dynomite.cluster.bootstrap.creation import Creation
 from trio_dynomite.cluster.bootstrap.histories import Histories
 from trio_dynomite.cluster.bootstrap.initial_sync import InitialSync
+from trio_dynomite.cluster.bootstrap.losses import Losses
 from trio_dynomite.cluster.bootstrap.obstacles import Obstacles
 from trio_dynomite.cluster.bootstrap.quorum_check import QuorumCheck
 from trio_dynomite.cluster.bootstrap.recognition import Recognition
@@ -36,7 +37,6 @@ from trio_dynomite.cluster.recovery.collector import Collector
 from trio_dynomite.cluster.recovery.data_ring import DataRing
 from trio_dynomite.cluster.recovery.horizon import Horizons
 from trio_dynomite.cluster.recovery.lag import Lag
-from trio_dynomite.cluster.recovery.losses import Losses
 from trio_dynomite.cluster.recovery.record_server import RecordServer
 from trio_dynomite.cluster.recovery.runs import Runs
 from trio_dynomite.cluster.recovery.sources import Sources
@@ -61,9 +61,7 @@ class Cluster:
     ) -> None:
         self.roster = roster
         self._make_replica()
-        self.members = Members(
-            roster, known, self.identity, self.sources, self.runs, self.horizons, self.keep
-        )
+        self.members = Members(roster, known, self.identity, self.sources, self.horizons, self.keep)
         self._make_liveness()
         self._make_bootstrap()
         self._make_connections()
@@ -78,7 +76,6 @@ class Cluster:
         self.data_ring = DataRing(roster.node.name)
         self.sources = Sources(self.data_ring)
         self.horizons = Horizons(roster, self.runs, Collector(roster.store, roster.turn), self.keep)
-        self.losses = Losses(roster, self.horizons, self.keep)
         self.partitions = Partitions(roster, self.horizons.late_until, self.keep)
         self.conflicts = self.partitions.conflicts
         self.delivery = Delivery(roster, self.identity)
@@ -100,33 +97,29 @@ class Cluster:
 
     def _make_bootstrap(self) -> None:
         roster, members, sources = self.roster, self.members, self.sources
-        runs, losses, keep = self.runs, self.losses, self.keep
+        runs, keep = self.runs, self.keep
         who, data = (roster, self.identity, members), (self.data_ring, sources)
-        self.syncs = Syncs(
-            roster, sources, self.horizons, losses, lambda: members.epochs.knows_previous_owners
-        )
+        self.losses = losses = Losses(roster, self.detector, sources)
+        self.syncs = Syncs(roster, sources, self.horizons, lambda: members.epochs.knows_previous_owners)
         self.choices = Choices(roster, members.table, keep)
-        self.stored = StoredState(*who, *data, runs, self.horizons, losses, self.partitions, self.choices)
-        self.cluster_id, self.recognition = ClusterId(*who, sources, keep), Recognition(*who, sources, keep)
-        self.quorum_check = QuorumCheck(roster, members, self.detector, *data, runs, self.unsaved, keep)
+        self.stored = StoredState(*who, *data, runs, self.horizons, self.partitions, self.choices)
+        self.creation, self.recognition = Creation(*who, keep), Recognition(*who, sources, runs)
+        self.quorum_check = QuorumCheck(roster, members, losses, *data, runs, self.unsaved, keep)
         self.initial_sync = InitialSync(
             *who,
             self.recognition,
-            self.detector,
+            self.creation,
             *data,
-            runs,
             self.syncs,
-            Obstacles(*who, self.detector, *data),
+            Obstacles(*who, self.detector, *data, losses),
             self.quorum_check,
             losses,
             self.partitions,
             self.unsaved,
             keep,
         )
-        histories = Histories(*who, sources, runs, losses, self.conflicts, self.initial_sync, keep)
-        self.handshake = self._handshake(
-            *who, self.recognition, self.cluster_id, histories, losses, self.choices
-        )
+        histories = Histories(roster, self.identity, runs, self.conflicts, self.quorum_check, keep)
+        self.handshake = self._handshake(*who, self.recognition, self.creation, histories, self.choices)
 
     def _make_connections(self) -> None:
         roster, detector, timekeeper = self.roster, self.detector, self.timekeeper
@@ -168,6 +161,7 @@ class Cluster:
         roster = self.roster
         if not self.stored.is_read:
             self.stored.read()
+            self.creation.record()
             self.detector.begin()
             self.initial_sync.begin()
         if roster.own.state is NodeState.NORMAL:
@@ -226,8 +220,6 @@ class Cluster:
 
     def _beat(self) -> None:
         self.detector.gossip_view.keep_step()
-        self.losses.tick()
-        self.cluster_id.tick()
         self.heartbeats.beat()
         self.tunnels.beat()
         self.proxies.beat()
@@ -236,6 +228,8 @@ class Cluster:
         roster = self.roster
         self.delivery.tick(list(roster.awake))
         self.members.tick()
+        self.creation.tick()
+        self.losses.tick()
         self.unsaved.tick(has_unstored=roster.store.health.has_unstored)
         self.quorum_check.check()
         if not self.clocks.is_off:

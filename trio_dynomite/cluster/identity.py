@@ -1,10 +1,8 @@
 """Identity: ids that distinguish nodes, data and clusters with equal names.
 
 All ids are random 64-bit numbers. Each start of a node gets one, its **run**. A node's data has one, stored
-with it: the run that first wrote there. A cluster has the data ids of its **founders** and is known by the
-lowest. Nodes become founders when a majority of the cluster is connected for the first time. Two majorities
-overlap, so nodes that do this at the same time in different groups recognise each other, and all adopt the
-same founders.
+with it: the run that first wrote there. A cluster has the data ids of its **founders**, the disks with which
+it was created (`bootstrap/creation.py`), and is known by the lowest.
 """
 
 from __future__ import annotations
@@ -25,7 +23,7 @@ class Identity:
     data: int = 0
     founders: Founders = frozenset()
     durable_nodes: Collection[str] = ()
-    """Names of nodes whose data outlives them. If there are any, the founders are a majority of these."""
+    """Names of nodes whose data outlives them."""
     is_upgraded: bool = False
     """The data was begun by a version before 0.3.0."""
 
@@ -40,9 +38,9 @@ class Identity:
         return {self.data, 0} if self.is_upgraded else {self.data}
 
     @property
-    def may_be_wiped(self) -> bool:
-        """Whether this node's data began empty, and has not been in a whole cluster since."""
-        return self.is_durable and not (self.founders or self.is_upgraded)
+    def is_founder(self) -> bool:
+        """Whether the cluster was created with this disk, so that it has missed nothing by being empty."""
+        return self.data in self.founders
 
     @property
     def is_durable(self) -> bool:

@@ -10,7 +10,7 @@ present one. The rules, which `testing/invariants.py` asserts after every simula
 1. A range that the stored data lacks is MISSING until a complete copy was read, or the initial sync has found
    that none exists. No write runs on it, since it would find its key absent.
 2. A node that serves and may have lost acknowledged writes counts for no quorum. It stays RECOVERING until
-   the replicas that it has not read are too few to have made a majority with it.
+   it has read every such write that is still on a disk, or an operator has given these up.
 3. A LAGGING node tells its peers so, and is primary only if no replica in sync is up.
 
 `bootstrap/` decides when the first two end, and `recovery/lag.py` the third. A node loses and misses writes
@@ -87,12 +87,12 @@ def fitness_of(state: NodeState, has_all_data: bool, flags: int) -> Fitness:
 
 
 class Recovery(enum.Enum):
-    """Whether a node has the writes that it has acknowledged. In one run, it only moves down this list."""
+    """Whether a node has the writes that it has acknowledged."""
 
     INTACT = enum.auto()
     """Nothing shows that it has lost any."""
     UNDER_WAY = enum.auto()
-    """It may lack some: its data is a snapshot of a killed node, a backup, or an old copy of a disk."""
+    """It may lack some: its data is a snapshot of a killed node, a backup, or another disk."""
     DONE = enum.auto()
     """It has read enough replicas since."""
     DONE_WITH_LOSS = enum.auto()
@@ -116,6 +116,8 @@ class ReplicaState:
     has_unlearned: bool = False
     """It has got other slots while it served, as after a forced change of the ring."""
     recovery: Recovery = Recovery.INTACT
+    is_other_disk: bool = False
+    """The disk is new or an old copy, and nothing explains that. The member's last one may still exist."""
     no_quorum: str | None = None
     """Why the node does not count for quorums, and refuses these levels for its ranges."""
     will_count_soon: bool = False
@@ -175,12 +177,17 @@ class ReplicaState:
     # Writes are lost and found
 
     def lost_writes(self) -> ReplicaState:
-        """The store or a peer shows that the data has gone back in time before this run."""
-        return evolve(self, recovery=Recovery.UNDER_WAY) if self.recovery is Recovery.INTACT else self
+        """The node may have acknowledged writes in an earlier run that its data lacks."""
+        return evolve(self, recovery=Recovery.UNDER_WAY)
 
-    def recovered(self, *, were_most_recovering: bool) -> ReplicaState:
-        """Enough replicas were read to have all writes that the node has lost."""
-        return evolve(self, recovery=Recovery.DONE_WITH_LOSS if were_most_recovering else Recovery.DONE)
+    def on_disk(self, *, is_other: bool) -> ReplicaState:
+        """It has turned out whether this is the disk with which the member has last run."""
+        return evolve(self, is_other_disk=is_other)
+
+    def recovered(self, *, with_loss: bool) -> ReplicaState:
+        """The node has all that is left of those writes, so its disk is the member's from now on."""
+        recovery = Recovery.DONE_WITH_LOSS if with_loss else Recovery.DONE
+        return evolve(self, recovery=recovery, is_other_disk=False)
 
     def judged(self, no_quorum: str | None, *, will_count_soon: bool) -> ReplicaState:
         """The node counts for quorums; or it does not, for this reason."""

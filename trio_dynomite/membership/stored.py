@@ -18,8 +18,6 @@ class Stored(msgspec.Struct, frozen=True):
     cluster_map: bytes = msgspec.field(default=b"", name="plan")
     founders: tuple[int, ...] = ()
     is_beside_disks: bool = False
-    since_ms: int = 0
-    """As in `Runs`, which is lost with the data."""
     saved_syncs: int = 0
     """As in `DataRing`."""
 
@@ -35,15 +33,13 @@ def encode_members(
     founders: Iterable[int] = (),
     *,
     is_beside_disks: bool = False,
-    since_ms: int = 0,
     saved_syncs: int = 0,
 ) -> bytes:
     """Encode the members that `node` knows, forgotten ones too. Their states end with their processes."""
     packed = [encode_member(evolve(member, state=NodeState.UNKNOWN)) for member in members]
     ids = tuple(sorted(founders))
-    return msgspec.msgpack.encode(
-        Stored(cluster, node, packed, cluster_map, ids, is_beside_disks, since_ms, saved_syncs)
-    )
+    stored = Stored(cluster, node, packed, cluster_map, ids, is_beside_disks, saved_syncs)
+    return msgspec.msgpack.encode(stored)
 
 
 def decode_stored(data: bytes) -> Stored:

@@ -24,14 +24,11 @@ WARNINGS = {
     "members.alone": "start the other nodes, or correct cluster.seeds; until then, tombstones stay",
     "tokens.pending": "the node goes on by itself afterwards; until then, it owns no slots",
     "plan.refused": "the node asks again by itself; until then, no slots move",
-    "data.missing": (
-        "start the nodes with this data, change the settings back, or start this node without the data:"
-        " --set storage.accept_loss=true"
-    ),
+    "data.missing": "see `trio-dynomite status`, and docs/runbooks.md",
     "quorum.refused": "start the other nodes; if they are lost, see docs/runbooks.md",
     "doubt.waiting": "start or reconnect these replicas; if they are lost, see docs/runbooks.md",
     "data.unread": "to get the writes that only these deleted nodes have, start them with their former file",
-    "data.given_up": "remove storage.accept_loss before the next start",
+    "data.given_up": "import a backup if keys are missing; remove storage.accept_loss if it is set",
     "stop.unsent": "use `trio-dynomite drain` before a stop, raise timeouts.stop, or turn snapshots on",
     "members.file_failed": _CHECK_DISK,
     "digest.drifted": "check this machine's memory, and report this line",

@@ -589,6 +589,33 @@ class Forgetting(NodeCall):
     member: str
 
 
+class AcceptLoss(NodeCall):
+    """Gives up the data that no running node has. The answer is the node's name if it lacks data, or ""."""
+
+    name = b"accept loss"
+
+
+class Founder(Fields):
+    """Answers `AskFounder` (`cluster/bootstrap/creation.py`)."""
+
+    data: int
+    """The id of the node's disk."""
+    members: list[str]
+    ring_digest: int
+    """Of its `[[nodes]]`; 0 with seeds."""
+    is_empty: bool
+    has_ring: bool
+    """It has its ranges completely."""
+    why_wait: str
+    why_only_by_command: str
+
+
+class AskFounder(NodeCall):
+    """Asks whether a cluster may be created with this node."""
+
+    name, answer_form = b"founder", Founder
+
+
 class Repair(NodeCall):
     """CLUSTER REPAIR NOW, for some slots or for all. The answer is the number of comparisons."""
 

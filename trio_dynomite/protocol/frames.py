@@ -92,6 +92,9 @@ class Condition(enum.IntEnum):
     LACKS_WRITES = 1 << 16  # the node is copying writes that it has missed from the receiver of this report
     NEAR_LIMIT = 1 << 18  # the node's keys nearly fill its `maxmemory`, and it may not evict all of them
     WAS_ALONE = 1 << 30  # the node may have taken writes without most of their local replicas
+    OTHER_DISK = (
+        1 << 33
+    )  # another disk may have writes that the node has acknowledged (`bootstrap/losses.py`)
 
 
 HANDICAPS = int(Condition.LOW_MEMORY | Condition.NO_WRITES | Condition.NO_ACKS)

@@ -58,14 +58,6 @@ class Message(Fields):
 # Connections
 
 
-RangeLoss = tuple[int, int, int]
-"""The first and the last slot, and the milliseconds from which they were served empty."""
-Periods = tuple[tuple[int, int], ...]
-"""The milliseconds before and after each."""
-PeerLosses = tuple[str, Periods, list[int] | None]
-"""A node's name, its write losses, and its last copy that has returned (`recovery/returns.py`)."""
-
-
 class History(Fields):
     """What shows whether a node's data has all that the node once acknowledged (`recovery/runs.py`)."""
 
@@ -76,31 +68,26 @@ class History(Fields):
     """The sender may lack writes that it has acknowledged."""
     saw_later_run: bool = False
     """In a WELCOME: the sender has known a run of the caller that the caller's data does not."""
-    previous_owners: tuple[str, ...] = ()
-    previous_ranges: tuple[Any, ...] = ()
-    deleted_far: tuple[str, ...] = ()
-    """These three are unused, and only keep the places of later fields."""
-    is_emptied: bool = False
-    """The sender knows that data was lost, and has yet to copy its ranges."""
-    since_ms: int = 0
-    """When the oldest data began that the sender knows of, also through others; 0 for an older version's."""
-    keys: int = 0
-    """How many keys the sender has, if the two were apart."""
-    past_rings: tuple[Any, ...] = ()
+    previous_owners: Any = ()
+    previous_ranges: Any = ()
+    deleted_far: Any = ()
+    is_emptied: Any = False
+    since_ms: Any = 0
+    keys: Any = 0
+    past_rings: Any = ()
     other_ring: Any = None
-    """These two are unused."""
-    range_losses: tuple[RangeLoss, ...] = ()
-    """The ranges whose replicas have all lost their data (`recovery/losses.py`)."""
-    found_ms: int = 0
-    """As in `Losses`."""
-    write_losses: Periods = ()
-    blanks: Periods = ()
-    newest_ms: int = 0
-    """The sender's (`recovery/losses.py`)."""
+    range_losses: Any = ()
+    found_ms: Any = 0
+    write_losses: Any = ()
+    blanks: Any = ()
+    newest_ms: Any = 0
+    """The fields since `previous_owners` are unused, and only keep the places of later ones."""
     heard_ms: int = 0
     """The sender has no later write of the receiver (`replication/conflicts.py`); 0 if it cannot tell."""
-    losses_of_peers: tuple[PeerLosses, ...] = ()
-    """In a WELCOME: those of the sender's neighbours. A caller needs them before it copies GC horizons."""
+    losses_of_peers: Any = ()
+    """Unused, too."""
+    gave_up_ms: int = 0
+    """The last of its runs in which an operator has given up the sender's former disk; 0 if none."""
 
 
 class Expectation(Fields):
@@ -578,6 +565,8 @@ class Slots(Message):
     """Unused."""
     revoked: tuple[int, ...] = ()
     """The request ids under which the receiver must run nothing any more."""
+    is_behind: bool = False
+    """The sender may lack writes that it has acknowledged."""
 
 
 # Forwarded requests

@@ -160,6 +160,8 @@ class SimNode:
     """Its file of members, which matters while it has no disk but other nodes have one."""
     users: bytes = b""
     """Its file of users."""
+    cluster_id: int = 0
+    """What the file `cluster.id` beside its configuration says; 0 if there is none."""
     reply_gate: ReplyGate = field(factory=ReplyGate)
     """Sends replies to clients."""
     lanes: Lanes = field(factory=Lanes)
@@ -233,6 +235,11 @@ class SimNode:
         )
         log = simulation.note(self.name)
         self.coordinator.cluster.recognition.on_taken = lambda reason: log("node.name_taken", reason=reason)
+        creation = self.coordinator.cluster.creation
+        creation.on_identified = partial(setattr, self, "cluster_id")
+        creation.why_only_by_command = lambda: (
+            "cluster.id shows that a cluster exists" * bool(self.cluster_id)
+        )
         self._sleeping = set()
         members = self.coordinator.cluster.members
         members.discovery.seeds.silent = self.silent = set()
@@ -574,7 +581,6 @@ def ask_seeds(node: SimNode, turn: Turn) -> None:
         None if node.is_list_empty and not members.discovery.needs_no_seeds else listed
     )
     node.silent.intersection_update(to_ask)
-    members.discovery.seeds.hanging = hanging = set[Address]()
     for address in to_ask:
         callee = simulation.hosts.get(address[0], address[0])
         other = simulation.nodes.get(callee)
@@ -583,8 +589,6 @@ def ask_seeds(node: SimNode, turn: Turn) -> None:
         elif other is None or not other.is_open:
             node.silent.discard(address)
         else:
-            if other.is_paused:
-                hanging.add(address)
             _ask(node, turn, address, other)
 
 

@@ -56,9 +56,6 @@ def run(options: argparse.Namespace) -> int:
             return check(settings, stated_in(options.file, os.environ, options.set))
         if options.command == "restore":
             return restore_one(settings, options)
-        from trio_dynomite.cli.launch.former_nodes import check_former_nodes
-
-        check_former_nodes(settings, options.file)
         if options.node is not None:
             return run_one(settings, options, successor)
         return run_all(settings, options)

@@ -10,20 +10,18 @@ from functools import partial
 
 from attrs import define
 
+from trio_dynomite.cluster.bootstrap.creation import Creation
+from trio_dynomite.cluster.bootstrap.losses import OR_ACCEPT, Losses
 from trio_dynomite.cluster.bootstrap.obstacles import Obstacles
 from trio_dynomite.cluster.bootstrap.quorum_check import QuorumCheck
 from trio_dynomite.cluster.bootstrap.recognition import Recognition
 from trio_dynomite.cluster.identity import Identity
-from trio_dynomite.cluster.liveness.failure_detector import FailureDetector
 from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.cluster.map.members import Members
-from trio_dynomite.cluster.recovery.data_ring import DataRing
-from trio_dynomite.cluster.recovery.losses import Losses
-from trio_dynomite.cluster.recovery.runs import Runs
+from trio_dynomite.cluster.recovery.data_ring import DataRing, Missing
 from trio_dynomite.cluster.recovery.sources import Sources
 from trio_dynomite.cluster.recovery.syncs import Syncs
 from trio_dynomite.cluster.recovery.unsaved import Unsaved
-from trio_dynomite.cluster.replica_state import ALL_SLOTS
 from trio_dynomite.cluster.replication.partitions import Partitions
 from trio_dynomite.cluster.roster import Roster
 from trio_dynomite.model import NodeState
@@ -40,10 +38,9 @@ class InitialSync:
     identity: Identity
     members: Members
     recognition: Recognition
-    detector: FailureDetector
+    creation: Creation
     data_ring: DataRing
     sources: Sources
-    runs: Runs
     syncs: Syncs
     obstacles: Obstacles
     quorum_check: QuorumCheck
@@ -71,36 +68,31 @@ class InitialSync:
             own.data = own.data.ring_changed(missing, slots - held, is_serving=is_serving)
         self.begin()
 
-    def begin_again(self, name: str) -> None:
-        """Copy like a new node, since this one has begun without the older cluster that `name` knows."""
-        roster, own = self.roster, self.roster.own
-        if roster.settings.accepts_loss or not roster.store.capabilities.is_scannable:
-            return
-        roster.log("data.began_early", peer=name)
-        self.data_ring.take_back()
-        if own.state is not NodeState.STANDBY:  # or its peers would not read what it has taken alone
-            own.data = own.data.lacking(ALL_SLOTS)
-        self.syncs.start_over()
-        self.begin()
-        roster.report_ring()
-        if own.state is NodeState.NORMAL:
-            roster.coordinator.failover.set_state(NodeState.WRITES_ONLY)
-
     def peer_back(self, peer: Peer) -> None:
         """Decide again what the node waits for, if it has yet to read this peer."""
+        self.sources.peer_back(peer.name)
         if peer.name not in self.sources.read:
             self.waits_for = ""
 
     def tick(self) -> None:
-        """Start serving once all data is here, or no peer has any."""
+        """Start serving once all data is here, or was given up."""
         own = self.roster.own
-        if not (own.fitness.is_source or own.state is NodeState.STANDBY) and self.members.table.is_introduced:
-            if (
-                self.data_ring.ring is None and own.data.missing != ALL_SLOTS
-            ):  # it was drained in `begin_again`
-                own.data = own.data.lacking(ALL_SLOTS)
+        is_stuck = self.waits_for or (own.data.no_quorum and not own.data.will_count_soon)
+        if is_stuck and self._is_time:
+            self.losses.accept_by_setting()
+        if own.fitness.is_source or own.state is NodeState.STANDBY:
+            return
+        if self.losses.is_accepted and not self.members.table.does_any_serve:
+            self.members.discovery.introduce("an operator has accepted the loss")
+        if self.members.table.is_introduced:
             self._log_progress()
             self._try_to_finish()
+        elif self._is_time:
+            self._wait(self.creation.obstacle or f"no member that serves has answered; {OR_ACCEPT}")
+
+    @property
+    def _is_time(self) -> bool:
+        return self.roster.turn.mono_s - self._began_s > self.roster.settings.warm_up_s and not self.syncs
 
     def _try_to_finish(self) -> None:
         roster = self.roster
@@ -111,37 +103,36 @@ class InitialSync:
             [peer.sync.synced for peer in roster.awake]
         ):
             unheard = [peer for peer in unheard if not peer.is_down]  # nothing is missing
-        is_time = roster.turn.mono_s - self._began_s > roster.settings.warm_up_s and not self.syncs
-        if (unheard and not is_time) or self.syncs.to_copy():
+        if (unheard and not self._is_time) or self.syncs.to_copy():
             return
         reason = self.obstacles.why_wait()
-        if (
-            is_time
-            and roster.settings.accepts_loss
-            and not (roster.has_served or self.recognition.is_refused)
-        ):
-            if reason:
-                roster.log("data.given_up", reason=reason)
+        if not (reason or (unheard and self.recognition.is_refused)):
             self._finish()
-        elif not reason and (not unheard or self._may_begin(unheard)):
-            self._finish()
-        elif is_time and reason != self.waits_for:
-            self.waits_for = reason
-            if reason:
-                roster.log("data.missing", reason=reason)
-        elif reason:
+        elif not self._is_time:
             self.syncs.ask_for_withheld()
+        elif reason and self.obstacles.may_do_without and not self.losses.is_accepted:
+            self.losses.accept()
+        elif not self._wait(reason and (self.creation.obstacle or reason)):
+            self.syncs.ask_for_withheld()
+
+    def _wait(self, reason: str) -> bool:
+        """Tell the operator why. Return whether that is news."""
+        before, self.waits_for = self.waits_for, reason
+        if reason and reason != before:
+            self.roster.log("data.missing", reason=reason)
+        return reason != before
 
     def _finish(self) -> None:
         roster, own, data_ring = self.roster, self.roster.own, self.data_ring
         own.data, self.waits_for = own.data.completed(), ""
         missing, before = data_ring.missing(own.ring), data_ring.ring
-        is_guess = self.identity.is_durable and self.quorum_check.is_unsure_of_ring()
-        began_ms = self.runs.since_ms if before is None and not roster.settings.accepts_loss else 0
-        self.losses.begin_serving(self.sources, missing)
+        if self._has_earned(missing):
+            own.data = own.data.on_disk(is_other=own.data.is_other_disk and own.data.is_recovering)
+        elif missing:
+            own.data = own.data.lost_writes()
         if not roster.has_served:
             self.partitions.note_minority()
-        data_ring.complete(own.ring, is_guess=is_guess, began_ms=began_ms)
+        data_ring.complete(own.ring)
         self.sources.complete()
         self.quorum_check.check()
         self.keep()
@@ -157,39 +148,26 @@ class InitialSync:
             roster.coordinator.failover.replica_sets_changed()
             roster.report_state()
 
+    def _has_earned(self, missing: list[Missing]) -> bool:
+        """Whether this disk is the first to have these ranges for its member: by the creation, or by a move.
+
+        Otherwise, the member may have acknowledged writes of them with another disk."""
+        if self.data_ring.ring is None:
+            return self.identity.is_founder
+        share = self.members.cluster_map.share(self.roster.node.name)
+        return bool(missing) and share is not None and share.previous != share.tokens
+
     def _note_saved(self, syncs: int) -> None:
         self.data_ring.note_saved(syncs)
         self.members.stored.keep()
 
     def _may_know(self, peer: Peer) -> bool:
-        """Whether this peer may have data that this node lacks.
-
-        If its connection is refused, its data in memory is lost, but not its data on disk."""
+        """Whether to give this peer time to answer, since it may have writes that this node has missed."""
         if peer.is_open:
             if not peer.common.has_arrived:  # even a starting peer may know of a revoked password
                 return True
             return peer.reported.fitness.may_serve and not (peer.sync.synced and peer.reported.has_same_ring)
-        is_gone = peer.is_down and peer.presence.was_refused
-        return not is_gone or (peer.name in self.identity.durable_nodes and self.data_ring.ring is None)
-
-    def _may_begin(self, unheard: list[Peer]) -> bool:
-        """Whether this node can serve although `unheard` have not answered in `timeouts.warm_up`.
-
-        They may still have data. So a node that started empty needs answers from serving peers that together
-        cover all its slots, or from a majority that is empty as well. A refused connection or an unknown host
-        counts as an answer."""
-        if self.recognition.is_refused:
-            return False
-        store = self.roster.store
-        is_growing = self.roster.own.state is NodeState.NORMAL  # it lacks only the slots that it has just got
-        if (store.is_restored and not is_growing) or not store.capabilities.is_scannable:
-            return True
-        silent = [peer for peer in unheard if self.detector.may_run(peer)]
-        if 2 * len(silent) < len(self.roster.peers) + 1:
-            return True
-        learned = [peer for peer in self.roster.peers.values() if peer.is_serving and peer.sync.synced]
-        known = {slot for peer in learned for slot in self.roster.replica.slots_shared_with(peer)}
-        return self.roster.replica.own_slots() <= known
+        return not (peer.is_down and peer.presence.was_refused)
 
     def _log_progress(self) -> None:
         now_s, syncs = self.roster.turn.mono_s, self.syncs

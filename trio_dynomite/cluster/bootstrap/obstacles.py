@@ -2,22 +2,23 @@
 
 1. One serving replica with all its data is enough.
 2. Otherwise, a range that has moved needs a previous owner that still has it.
-3. A node without any ring may make a cold start, and serve the range empty. It must not if anything shows
-   that the cluster has had data, or if most replicas may run and were not read.
+3. A node without any ring needs a complete copy, unless it is a founder (`creation.py`), or no disk is left
+   that may have one (`losses.py`).
 """
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from attrs import define
 
+from trio_dynomite.cluster.bootstrap.losses import OR_ACCEPT, Losses
 from trio_dynomite.cluster.identity import Identity
 from trio_dynomite.cluster.liveness.failure_detector import FailureDetector
-from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.cluster.map.members import Members
 from trio_dynomite.cluster.recovery.data_ring import DataRing, Missing
 from trio_dynomite.cluster.recovery.sources import Sources
 from trio_dynomite.cluster.roster import Roster
-from trio_dynomite.membership.seeds import joined
 from trio_dynomite.topology.spans import are_covered
 
 
@@ -31,18 +32,35 @@ class Obstacles:
     detector: FailureDetector
     data_ring: DataRing
     sources: Sources
+    losses: Losses
 
     def why_wait(self) -> str:
         """Why this node must not serve a range that its data lacks; "" if it has read enough nodes."""
-        missing = (
-            self.data_ring.missing(self.roster.own.ring)
-            if self.roster.store.capabilities.is_scannable
-            else []
-        )
-        for part in missing:
+        for part in self._missing:
             if reason := self._why_missing(part):
-                return f"slots {part.slots[0]} to {part.slots[-1]} are missing: {reason}"
+                return f"slots {part.slots[0]} to {part.slots[-1]} are missing: {reason}; {OR_ACCEPT}"
         return ""
+
+    @property
+    def _missing(self) -> list[Missing]:
+        can_copy = self.roster.store.capabilities.is_scannable
+        return self.data_ring.missing(self.roster.own.ring) if can_copy else []
+
+    @property
+    def may_do_without(self) -> bool:
+        """Whether a cache gives up the machines that are off: they are a minority of each range's replicas.
+
+        One that hangs or refuses this node has started before, and may have data."""
+        roster = self.roster
+        if roster.store.start.other_data or any(
+            map(self.members.stored.keeps_data, self.members.table.known)
+        ):
+            return False
+        silent = {peer for peer in roster.peers.values() if not peer.is_up and self.detector.may_run(peer)}
+        if self.data_ring.ring or any([peer.presence.hangs or peer.identity.refusal for peer in silent]):
+            return False
+        names = {peer.name for peer in silent}
+        return all([2 * len(part.replicas & names) <= len(part.replicas) for part in self._missing])
 
     def _why_missing(self, part: Missing) -> str:
         withholding = self.sources.withholding(part) & self.roster.peers.keys()
@@ -50,6 +68,8 @@ class Obstacles:
         replicas = [self.roster.peers[name] for name in sorted(part.replicas)]
         if any([peer.name in read and peer.is_open and peer.reported.fitness.is_source for peer in replicas]):
             return ""
+        if self.losses.is_accepted:
+            return self._why_unread(part.replicas | (part.previous_owners or set()))
         if with_tails := sorted(
             name for name in withholding if self.detector.may_have_data(self.roster.peers[name])
         ):
@@ -58,7 +78,7 @@ class Obstacles:
             )
         if part.previous_owners is not None:
             return self._why_not_taken_over(part, part.previous_owners, read)
-        return self._why_no_cold_start(part, replicas, read)
+        return "" if self.identity.is_founder else self._why_not_empty(part, read)
 
     def _why_not_taken_over(self, part: Missing, previous_owners: frozenset[str], read: set[str]) -> str:
         if part.guessed in read and not self._was_swapped():
@@ -70,49 +90,20 @@ class Obstacles:
         reason = self._why_moved(sorted(previous_owners - read)) if is_lacking else ""
         return reason or self._why_handed_over(part, previous_owners, sources)
 
-    def _why_no_cold_start(self, part: Missing, replicas: list[Peer], read: set[str]) -> str:
+    def _why_not_empty(self, part: Missing, read: set[str]) -> str:
+        """Rule 3. A node that serves a range empty is a complete copy for the others."""
+        if self._is_found(part):
+            return ""
         if self.roster.store.start.other_data:
             return f"{self.roster.store.start.other_data}, and no replica serves them"
-        if awaited := self._unread_owners(part):
-            if self.members.table.has_seeds:
-                return f"nodes that may have them do not answer ({awaited})"
-            return f"nodes that may have them must restart with this node in [[nodes]] ({awaited})"
-        if reason := self._why_others_lack(part, read):
-            return reason
-        # Lost data shows that this is no cold start: any one replica may have the last copy.
-        is_emptied = self.sources.is_emptied
-        if (
-            is_emptied
-            and not self.roster.store.start.members
-            and (unmet := self.members.discovery.unmet_seeds)
-        ):
-            return f"seeds that may have them do not answer ({', '.join([joined(*seed) for seed in unmet])})"
-        unread_with_keys = self.sources.seen_with_keys & (part.replicas - read)
-        had_data = is_emptied or self.sources.is_wiped or unread_with_keys
-        is_awaited, spared = (
-            (self.detector.may_have_data, 0) if had_data else (self.detector.may_run, len(replicas) // 2)
-        )
-        silent = [peer for peer in replicas if peer.name not in read and is_awaited(peer)]
-        # A cold start spares machines that are off. One that hangs has started before, and may have data.
-        if len(silent) > spared or any([peer.presence.hangs for peer in silent]):
-            return f"their replicas do not answer ({', '.join([peer.name for peer in silent])})"
-        return ""
+        peers, admission = self.roster.peers.values(), self.members.admission
+        if unaware := [peer.name for peer in peers if admission.is_unknown_to(peer)]:
+            return f"nodes that may have them must restart with this node in [[nodes]] ({', '.join(unaware)})"
+        holders = {self.roster.node.name, *part.replicas, *self.sources.possible_owners}
+        return self._why_unread(holders) or self._why_others_lack(part, read)
 
-    def _unread_owners(self, part: Missing) -> str:
-        """The unread nodes that may have had a range before this node was added: its replicas, and this rack.
-
-        Without seeds, those that refuse it run with the former `[[nodes]]`, and may have any range."""
-        members, peers = self.members, self.roster.peers.values()
-        here = self.roster.node.place
-        has_joined = members.table.has_seeds and any(peer.is_serving for peer in peers)
-        return ", ".join(
-            peer.name
-            for peer in peers
-            if (peer.name in self.sources.possible_owners or has_joined)
-            and (not members.table.has_seeds or peer.name in part.replicas or peer.node.place == here)
-            and peer.name not in self.sources.read
-            and self.detector.may_have_data(peer)
-        )
+    def _why_unread(self, names: Iterable[str]) -> str:
+        return self.losses.why_wait(names, lambda name: name not in self.sources.read)
 
     def _was_swapped(self) -> bool:
         """Whether records of this node's previous ranges have come. One is enough: a range can be empty."""

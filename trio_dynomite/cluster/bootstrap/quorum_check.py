@@ -1,18 +1,20 @@
-"""Decide when a RECOVERING node counts for quorums again. It needs both of these:
+"""A member is a name and a disk: when a RECOVERING node counts for quorums again, and votes.
 
-1. It has all writes that it acknowledged before its data went back in time. So the replicas that it has not
-   read must be too few to have made a majority with it, in the present ring or the one before a switch.
-2. It knows its replicas. The ring of an empty or restored node is a guess while seeds are unmet, until a peer
-   confirms it.
+Its disk is new or has gone back in time, so it may lack writes that it has acknowledged.
+
+1. Each of them is on a majority of the replicas, in the present ring or the one before a switch. So it is
+   enough to read whole replicas that overlap every majority. With three racks, these are the other two.
+2. If too few are whole, the node waits for every disk that may have such a write (`losses.py`).
+3. It must know its replicas. A backup may be from before the cluster grew, which only its seeds show.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 
 from attrs import define
 
-from trio_dynomite.cluster.liveness.failure_detector import FailureDetector
+from trio_dynomite.cluster.bootstrap.losses import OR_ACCEPT, Losses
 from trio_dynomite.cluster.map.members import Members
 from trio_dynomite.cluster.recovery.data_ring import DataRing
 from trio_dynomite.cluster.recovery.runs import Runs
@@ -22,6 +24,11 @@ from trio_dynomite.cluster.roster import Roster
 from trio_dynomite.topology.cluster_map import PREVIOUS
 from trio_dynomite.topology.ring import Ring
 
+_UNMET_SEEDS = (
+    "needs the other nodes of cluster.seeds, which may have data that this restored node lacks: start them,"
+    " or correct cluster.seeds, where a single node names only itself"
+)
+
 
 @define(eq=False)
 class QuorumCheck:
@@ -29,7 +36,7 @@ class QuorumCheck:
 
     roster: Roster
     members: Members
-    detector: FailureDetector
+    losses: Losses
     data_ring: DataRing
     sources: Sources
     runs: Runs
@@ -43,20 +50,13 @@ class QuorumCheck:
         self._check_ring()
         reason, is_soon = self.members.discovery.no_quorum, False
         if own.data.is_recovering and (roster.has_served or not own.fitness.lacks_data):
-            read = self.sources.read | {peer.name for peer in roster.peers.values() if peer.sync.was_synced}
-            # An unresolved write may cover the one that this node has lost.
-            read -= self.sources.withheld.keys()
-            if awaited := self._may_have_lost_writes(read):
-                reason = f"needs {awaited}: {roster.node.name} may have lost writes, and has not read there"
-                connected = {peer.name for peer in roster.peers.values() if peer.is_open}
-                is_soon = not self._may_have_lost_writes(read | connected)
+            if self.awaits_seeds:
+                reason = f"{_UNMET_SEEDS}; {OR_ACCEPT}"
+            elif why := self._why_wait(()):
+                reason = f"needs writes that {roster.node.name} may have lost: {why}; {OR_ACCEPT}"
+                is_soon = not self._why_wait([peer.name for peer in roster.peers.values() if peer.is_open])
             else:
-                groups = roster.groups_of(roster.node)
-                own.data = own.data.recovered(
-                    were_most_recovering=any(map(self._are_most_recovering, groups))
-                )
-                self.runs.recovered()
-                self.keep()
+                self._recover()
         if (reason, is_soon) != (own.data.no_quorum, own.data.will_count_soon):
             own.data = own.data.judged(reason, will_count_soon=is_soon)
             if reason and not is_soon:
@@ -64,25 +64,35 @@ class QuorumCheck:
             roster.coordinator.failover.replica_sets_changed()
             roster.report_state()
 
-    # Lost writes
+    def _recover(self) -> None:
+        roster, own = self.roster, self.roster.own
+        groups, is_accepted = roster.groups_of(roster.node), self.losses.is_accepted
+        doubtful = self.runs.were_recovering | {roster.node.name}
+        were_most = any([2 * len(doubtful.intersection(names)) > len(names) for names in groups])
+        if is_accepted:
+            roster.log("data.given_up", reason="it goes on with the data of the nodes that run")
+        self.runs.recovered(gives_disk_up=is_accepted and own.data.is_other_disk)
+        own.data = own.data.recovered(with_loss=were_most or is_accepted)
+        self.keep()
 
-    def _may_have_lost_writes(self, read: set[str]) -> str:
-        """The replicas that may have the only copy of a write that this node acknowledged in an earlier run.
-
-        They do if, together with this node, the replicas that were not read are a majority. If a majority
-        was recovering, as after a power cut, writes are lost anyway; then only those that may run count."""
-        if self.roster.settings.accepts_loss or not self.roster.store.capabilities.is_scannable:
+    def _why_wait(self, connected: Collection[str]) -> str:
+        """Rules 1 and 2, if the `connected` peers were read, too. A single replica has none to ask."""
+        roster, sources = self.roster, self.sources
+        if not roster.store.capabilities.is_scannable:
             return ""
-        awaited: set[str] = set()
-        for names in self.roster.groups_in(self.roster.node.datacenter) | self._previous_groups():
-            others = [self.roster.peers[name] for name in names if name in self.roster.peers]
-            unread = [peer for peer in others if peer.name not in read]
-            if self.roster.node.name in names and 2 * (len(unread) + 1) > len(names):
-                is_awaited = (
-                    self.detector.may_run if self._are_most_recovering(names) else self.detector.may_have_data
-                )
-                awaited.update([peer.name for peer in unread if is_awaited(peer)])
-        return ", ".join(sorted(awaited))
+        # An unresolved write may cover the one that this node has lost.
+        read = sources.was_read.keys() - sources.withheld.keys() | set(connected)
+        whole = {name for name in read if sources.was_read.get(name) or self._is_whole(name, connected)}
+        doubtful: set[str] = set()
+        for group in roster.groups_in(roster.node.datacenter) | self._previous_groups():
+            names = set(group) - sources.forgotten
+            unsure = names.intersection([roster.node.name, *roster.peers]) - whole
+            if roster.node.name in names and len(group) > 1 and 2 * len(unsure) > len(names):
+                doubtful |= unsure
+        return self.losses.why_wait(doubtful, lambda name: name not in read)
+
+    def _is_whole(self, name: str, connected: Collection[str]) -> bool:
+        return name in connected and self.roster.peers[name].counts_for_quorums
 
     def _previous_groups(self) -> set[tuple[str, ...]]:
         """Like `Roster.groups_in`, before a switch whose new owners have yet to take over."""
@@ -92,77 +102,27 @@ class QuorumCheck:
         previous = Ring.of(table.known_map.nodes(table.known, PREVIOUS), self.roster.own.ring.partitioner)
         return {part.placement.in_datacenter(self.roster.node.datacenter) for part in previous.ranges}
 
-    def _are_most_recovering(self, names: tuple[str, ...]) -> bool:
-        return 2 * (len(self.runs.were_recovering.intersection(names)) + 1) > len(names)
-
     # The ring
 
+    @property
+    def awaits_seeds(self) -> bool:
+        """Rule 3. Seeds that have left may have had other host names, so a mere kill waits for none."""
+        roster, discovery = self.roster, self.members.discovery
+        if self.losses.is_accepted or not (
+            roster.own.data.is_recovering and self.data_ring.may_predate_moves
+        ):
+            return False
+        is_often_behind = self.unsaved.save is not None or roster.store.capabilities.is_remote
+        is_confirmed = any([peer.is_up and peer.reported.has_same_ring for peer in roster.peers.values()])
+        has_unmet = bool(discovery.unmet_seeds) or discovery.lacks_list
+        return discovery.may_lack_others or (has_unmet and not (is_often_behind or is_confirmed))
+
     def _check_ring(self) -> None:
-        if self.data_ring.is_guess and (self.roster.settings.accepts_loss or self._is_ring_confirmed()):
-            self.data_ring.note_ring_confirmed()
-            self.keep()
-        lacks_data = self.roster.own.fitness.lacks_data
-        if self.data_ring.may_predate_moves and not lacks_data and self._do_all_agree():
+        """Note when no peer can know a later ring than the data's."""
+        roster = self.roster
+        if not self.data_ring.may_predate_moves or roster.own.fitness.lacks_data or self.awaits_seeds:
+            return
+        digest = roster.own.ring.digest
+        if all([peer.is_up and peer.reported.ring_digest == digest for peer in roster.peers.values()]):
             self.data_ring.note_all_agree()
             self.keep()
-
-    def is_unsure_of_ring(self) -> bool:
-        """Whether this node is empty or may be a backup, and may lack members that know a later ring.
-
-        Its seeds are taken to be like this node: if they are stopped, only a disk keeps their data. Seeds
-        that have left may have had other host names. A mere kill must not wait for them."""
-        if self.data_ring.ring is None:
-            return self.members.discovery.may_lack_others or self._may_lack_most()
-        return self.roster.own.data.is_recovering and (
-            self.members.discovery.may_lack_others
-            or (not self._is_often_behind() and self._may_lack_owners())
-        )
-
-    def _is_often_behind(self) -> bool:
-        """Whether any kill leaves the data behind, so that it looks like a backup."""
-        return self.unsaved.save is not None or self.roster.store.capabilities.is_remote
-
-    def _is_ring_confirmed(self) -> bool:
-        return not (self._may_lack_owners() or self._may_lack_most())
-
-    def _may_lack_owners(self) -> bool:
-        """Like `Discovery.may_lack_others`, also if no owner, or node that will be one, confirms its ring."""
-        members, nodes = self.members, self.roster.own.ring.nodes
-        if members.discovery.may_lack_others:
-            return True
-        if not (
-            members.discovery.unmet_seeds
-            or (members.discovery.lacks_list and self.data_ring.may_predate_moves)
-        ):
-            return False
-        agreeing = [
-            peer.name for peer in self.roster.peers.values() if peer.is_up and peer.reported.has_same_ring
-        ]
-        return not any(
-            [nodes[name].tokens or members.table.known[name].pending for name in agreeing if name in nodes]
-        )
-
-    def _may_lack_most(self) -> bool:
-        """Whether most seeds are unmet, and the peers are as unsure. Wiped nodes would confirm each other.
-
-        If this node knows only its own rack, which is one replica, half of the seeds are enough, or no list.
-        So is no list if it knows nodes that only have called it: their list may name many more."""
-        members, peers = self.members, self.roster.peers.values()
-        place = members.table.own.place
-        is_one_rack = {peer.node.place for peer in peers} == {place}
-        has_met_none = members.table.known.keys() <= members.table.listed.keys()
-        cannot_count = members.discovery.lacks_list and (is_one_rack or not has_met_none)
-        if not (
-            cannot_count or members.discovery.seeds.are_most_unmet(members.table.known, or_half=is_one_rack)
-        ):
-            return False
-        return not any([peer.is_serving and peer.counts_for_quorums for peer in peers])
-
-    def _do_all_agree(self) -> bool:
-        """Whether no peer can know a later ring."""
-        return all(
-            [
-                peer.is_up and peer.reported.ring_digest == self.roster.own.ring.digest
-                for peer in self.roster.peers.values()
-            ]
-        )

@@ -3,6 +3,7 @@
 * A node without founders joins a cluster and merges its data.
 * Clusters without a common founder refuse each other, unless no node's data outlives it: then every restart
   forgets the founders.
+* Data that an operator has given up is refused (`recovery/runs.py`).
 * Where the founders cannot decide, a caller is **familiar** if this node knows it at its address, or if it
   is or knows this node's seeds (`map/same_cluster.py`).
 * If two processes use one name, the connected one stays, provided that it answers a ping sent after the other
@@ -21,12 +22,17 @@ from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.cluster.map.members import Members
 from trio_dynomite.cluster.map.same_cluster import expectation, find_namesake, is_alike
 from trio_dynomite.cluster.map.seeds import address_of
+from trio_dynomite.cluster.recovery.runs import Runs
 from trio_dynomite.cluster.recovery.sources import Sources
 from trio_dynomite.cluster.roster import Roster
 from trio_dynomite.membership.member import decode_member
 from trio_dynomite.model import Node, NodeState
 from trio_dynomite.protocol.messages import TAKEN, Claim, Expectation, Refuse
 
+GIVEN_UP = (
+    "its data is from before `accept-loss`: move the directory away and start the node empty. You can"
+    " `import` keys from that directory"
+)
 _FOREIGN_S = 60.0
 """A refused node that has not called for this time has stopped."""
 _UNMET = "this node has yet to meet its own cluster"
@@ -41,8 +47,7 @@ class Recognition:
     identity: Identity
     members: Members
     sources: Sources
-    keep: Callable[[], None]
-    """Stores the sources."""
+    runs: Runs
     on_taken: Callable[[str], None] = lambda reason: None
     """Called when another node with this name is running."""
     is_taken: bool = False
@@ -70,10 +75,14 @@ class Recognition:
         if not is_familiar and claim.expects is not None:
             namesake = find_namesake(claim.expects, self._running())
             is_familiar = namesake is None and is_alike(claim.expects, self.roster.node.name, seeds.others)
+        if self.why_foreign(claim, is_familiar=is_familiar):
+            self.members.founding.leave_if_unused()
         foreign = self.why_foreign(claim, is_familiar=is_familiar)
         if foreign is not None:
             self._foreign = name, foreign, self.roster.turn.mono_s
             return Refuse(foreign)
+        if self.runs.was_given_up(name, claim.history):
+            return Refuse(GIVEN_UP)
         if not is_familiar and (reason := self._why_unfamiliar(name, peer, claim, namesake)):
             return Refuse(reason)
         refusal = self._why_second(name, peer, claim.run, is_expected=is_expected)
@@ -118,6 +127,8 @@ class Recognition:
             return None
         if is_familiar and not self.identity.durable_nodes:
             return None
+        if claim.data in self.identity.founders or self.identity.data in claim.founders:
+            return None  # one of the two has yet to hear that the cluster was created anew
         return _two(self.roster.settings.cluster, min(claim.founders), self.identity.cluster)
 
     def _why_second(self, name: str, peer: Peer | None, run: int, *, is_expected: bool) -> Refuse | None:
@@ -154,7 +165,6 @@ class Recognition:
             if self.members.admission.is_unknown_to(peer):
                 self.members.admission.note_unknown_to(peer)
                 self.sources.note_possible_owner(peer.name)
-                self.keep()
         is_welcome = any(other.is_up for other in self.roster.peers.values())
         if refusal.code == TAKEN and not is_welcome and not self.is_taken:
             self.is_taken = True

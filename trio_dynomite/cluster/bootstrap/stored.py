@@ -17,13 +17,11 @@ from trio_dynomite.cluster.identity import Identity
 from trio_dynomite.cluster.map.members import Members
 from trio_dynomite.cluster.recovery.data_ring import DataRing
 from trio_dynomite.cluster.recovery.horizon import Horizons
-from trio_dynomite.cluster.recovery.losses import Losses
 from trio_dynomite.cluster.recovery.runs import Runs
 from trio_dynomite.cluster.recovery.sources import Sources
 from trio_dynomite.cluster.replication.partitions import Partitions
 from trio_dynomite.cluster.roster import Roster
-from trio_dynomite.data.stamp import milliseconds
-from trio_dynomite.membership.stored import decode_stored, founders_of, is_beside_disks
+from trio_dynomite.membership.stored import founders_of
 
 
 @define(eq=False)
@@ -37,7 +35,6 @@ class StoredState:
     sources: Sources
     runs: Runs
     horizons: Horizons
-    losses: Losses
     partitions: Partitions
     choices: Choices
     is_read: bool = False
@@ -46,21 +43,18 @@ class StoredState:
     def read(self) -> None:
         """Read from the open store whose data it has, the members of its cluster, and its ranges."""
         self.is_read = True
-        roster, store, members = self.roster, self.roster.store, self.members
+        roster, members = self.roster, self.members
         kept = members.stored.last_ring.identity
         is_copy = kept.get("cluster") != roster.settings.cluster  # to begin another cluster
         is_own = kept.get("node") == roster.node.name
         self._read_ids(kept, is_copy=is_copy, is_own=is_own)
-        newest_ms = milliseconds(store.newest)
-        found_ms = (kept.get("found_ms") or newest_ms) if store.is_restored else 0
-        self.losses.recall(kept, is_own=is_own, newest_ms=newest_ms, found_ms=found_ms)
         self.horizons.recall(kept.get("unknown_until", {}).items())
         members.discovery.seeds.recall(() if is_copy else kept.get("seeds", ()))
         members.stored.begin(had_no_seeds="awaited" in kept)
-        self._begin_run({} if is_copy else kept, is_own=is_own)
+        self.runs.begin({} if is_copy else kept, roster.turn.now_ms, is_own=is_own)
         ranges = kept.get("holdings")
-        if is_copy:  # it needs no previous replica, and its new peers must not seem to be older
-            ranges = ranges | {"began_ms": 0} if ranges and members.stored.last_ring.has_other_slots else None
+        if is_copy and not members.stored.last_ring.has_other_slots:  # it needs no previous replica
+            ranges = None
         self._read_ranges(ranges or {})
         self.choices.recall({} if is_copy else kept)
         members.stored.keep()
@@ -68,21 +62,13 @@ class StoredState:
             self.partitions.recall(kept)
         self.keep()
 
-    def _begin_run(self, kept: dict[str, Any], *, is_own: bool) -> None:
-        store, now_ms = self.roster.store, self.roster.turn.now_ms
-        if store.start.has_lost_data:
-            since_ms = decode_stored(store.last_members).since_ms
-        else:
-            since_ms = kept.get("since_ms", 0) if kept or store.is_restored else now_ms
-        self.runs.begin(kept, now_ms, since_ms=since_ms, is_own=is_own)
-
     def _read_ids(self, kept: dict[str, Any], *, is_copy: bool, is_own: bool) -> None:
         identity, store = self.identity, self.roster.store
         identity.founders = frozenset(() if is_copy else kept["founders"])
         if self.members.table.has_seeds and store.last_members and not identity.founders:
             # The members can outlive the data. Without their id, they could get into another cluster.
             identity.founders = frozenset(founders_of(store.last_members, self.roster.settings.cluster))
-        identity.data = kept["data"] if is_own else identity.run
+        identity.data = kept["data"] if is_own and not store.start.is_superseded else identity.run
         self._kept_loss = kept.get("last_loss", 0)
         identity.is_upgraded = legacy.is_upgraded(kept, store)
 
@@ -91,13 +77,21 @@ class StoredState:
         self.data_ring.recall(stored, store, ring)
         if not stored:
             legacy.presume_ranges(self.sources, store, ring)
-        expects_data = self.identity.is_durable or is_beside_disks(store.start.members)
-        self.sources.recall(stored, has_lost_data=store.start.has_lost_data, expects_data=expects_data)
-        if self.sources.is_emptied:
+        if store.start.has_lost_data and self.data_ring.ring is None:
             self.data_ring.remember(self.members.stored.last_ring.lost_ring())
         own.data = own.data.lacking(self.data_ring.missing_slots(own.ring))
+        own.data = own.data.on_disk(is_other=self._is_other_disk(stored))
         if store.start.may_lack_writes or stored.get("is_behind"):
             own.data = own.data.lost_writes()
+
+    def _is_other_disk(self, stored: dict[str, Any]) -> bool:
+        """Whether data is missing, and neither the settings nor a backup explain that."""
+        store, start = self.roster.store, self.roster.store.start
+        if not (self.identity.is_durable and store.capabilities.is_scannable):
+            return False
+        is_of_old_release = store.is_restored and not stored
+        is_new = self.data_ring.ring is None and not (start.has_lost_data or is_of_old_release)
+        return bool(start.lost_files or start.is_superseded or stored.get("is_other_disk", is_new))
 
     def keep(self) -> None:
         """Store the value if it has changed."""
@@ -118,28 +112,21 @@ class StoredState:
             stored |= self._about_data()
         if (encoded := msgspec.msgpack.encode(stored)) != store.metadata.identity:
             store.metadata.keep_identity(encoded)
-        self.members.stored.keep_age()
 
     def _about_data(self) -> dict[str, Any]:
-        roster, members, peers, losses = self.roster, self.members, self.roster.peers, self.losses
-        ranges = (
-            {"is_behind": roster.own.data.is_recovering} | self.data_ring.stored() | self.sources.stored()
-        )
+        members, peers, data = self.members, self.roster.peers, self.roster.own.data
+        ranges = {"is_behind": data.is_recovering, "is_other_disk": data.is_other_disk}
+        ranges |= self.data_ring.stored()
         stored: dict[str, Any] = {"holdings": ranges, "unknown_until": dict(self.horizons.latecomers())}
         if not members.table.has_seeds:
             stored["awaited"] = sorted(peers.keys() - members.table.listed.keys())
         elif seeds := members.discovery.seeds.stored():
             stored["seeds"] = seeds
-        stored |= losses.stored() | self.partitions.stored() | self.runs.stored(peers)
-        if stored["apart"] or not roster.has_served:  # a replica may yet tell of a loss
-            stored["found_ms"] = losses.found_ms
-        return stored
+        return stored | self.partitions.stored() | self.runs.stored(peers)
 
     @property
     def last_loss(self) -> int:
         """The last run in which writes may have been lost that no other replica had; 0 if there was none."""
-        roster, start = self.roster, self.roster.store.start
-        has_gone_back = start.has_lost_data or (start.may_lack_writes and self.identity.is_durable)
-        if (has_gone_back and roster.own.data.has_recovered_with_loss) or self.losses.has_served_empty:
-            return self.identity.run
-        return self._kept_loss
+        may_have_lost = self.identity.is_durable or self.roster.store.start.has_lost_data
+        has_lost = may_have_lost and self.roster.own.data.has_recovered_with_loss
+        return self.identity.run if has_lost else self._kept_loss

@@ -14,15 +14,14 @@ from attrs import define
 from msgspec.structs import asdict
 
 from trio_dynomite.cluster.bootstrap.choices import Choices
-from trio_dynomite.cluster.bootstrap.founders import ClusterId
+from trio_dynomite.cluster.bootstrap.creation import Creation
 from trio_dynomite.cluster.bootstrap.histories import Histories
-from trio_dynomite.cluster.bootstrap.recognition import Recognition
+from trio_dynomite.cluster.bootstrap.recognition import GIVEN_UP, Recognition
 from trio_dynomite.cluster.identity import Identity
 from trio_dynomite.cluster.links.acceptor import Acceptor
 from trio_dynomite.cluster.links.versions import why_too_old
 from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.cluster.map.members import Members
-from trio_dynomite.cluster.recovery.losses import Losses
 from trio_dynomite.cluster.roster import Roster
 from trio_dynomite.membership.member import decode_member, encode_member
 from trio_dynomite.protocol.frames import PROTOCOL
@@ -41,9 +40,8 @@ class Handshake:
     identity: Identity
     members: Members
     recognition: Recognition
-    cluster_id: ClusterId
+    creation: Creation
     histories: Histories
-    losses: Losses
     choices: Choices
 
     def claim(self, caller: Peer | None = None, *, callee: str | None = None) -> list[Any]:
@@ -55,7 +53,7 @@ class Handshake:
 
     def join(self, claim: Claim) -> None:
         """Take what another node of this cluster knows of its beginning."""
-        self.cluster_id.join(claim.founders)
+        self.creation.join(claim.founders)
         self.choices.hear(claim.home)
 
     # This node calls
@@ -80,6 +78,8 @@ class Handshake:
             self.recognition.refused(peer, Refuse(reason))
         elif reason := self.recognition.why_foreign(claim):
             self.recognition.met_foreign(peer, claim)
+        elif self.histories.runs.was_given_up(peer.name, claim.history):
+            peer.presence.handshake_failed(reason := GIVEN_UP)
         return reason
 
     def met(self, peer: Peer, claim: Claim) -> None:
@@ -88,7 +88,6 @@ class Handshake:
         peer.identity.meet(claim.run, claim.data)
         if claim.history is not None:
             self.histories.hear(peer, claim.history)
-            self.losses.hear_answer(peer, claim.history)
         for acceptor in list(self.roster.acceptors):
             if acceptor.peer is peer and acceptor.run and claim.run and acceptor.run != claim.run:
                 acceptor.pipe.close(f"another run of {peer.name} answers at its address")
@@ -98,6 +97,8 @@ class Handshake:
         """Note that a peer or a seed has refused this node."""
         self.choices.meet(refusal.reason)
         self.recognition.refused(peer, refusal)
+        if refusal.reason == GIVEN_UP:  # or two such nodes would be a quorum
+            self.histories.go_back()
 
     # A peer calls
 
@@ -183,14 +184,14 @@ class Handshake:
     @property
     def news(self) -> object:
         """The parts of the claim that peers must learn without a new connection, when they change."""
-        return self.identity.founders, self.choices.home, self.losses.news
+        return self.identity.founders, self.choices.home, self.histories.runs.gave_up_ms
 
     def hear_news(self, acceptor: Acceptor, claim: Claim) -> None:
-        """Process a peer's new founders, default home and losses."""
+        """Process a peer's new founders, default home and history."""
         foreign = self.recognition.why_foreign(claim)
         if foreign is None:
             self.join(claim)
             if claim.history is not None:
-                self.losses.hear_news(acceptor.peer, claim.history)
+                self.histories.hear(acceptor.peer, claim.history)
         else:
             acceptor.pipe.close(foreign)

@@ -52,7 +52,8 @@ class OwnState:
     @property
     def _conditions(self) -> int:
         no_quorum = Condition.NO_QUORUM * bool(self.data.no_quorum)
-        return self.rank | no_quorum | Condition.CATCHING_UP * self.data.will_count_soon
+        other_disk = Condition.OTHER_DISK * self.data.is_other_disk
+        return self.rank | no_quorum | other_disk | Condition.CATCHING_UP * self.data.will_count_soon
 
     def report(self, turn: Turn) -> Report:
         """Return what every heartbeat has."""

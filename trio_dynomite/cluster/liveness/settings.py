@@ -30,7 +30,7 @@ class RosterSettings:
     """How long the link to a peer that is no neighbour stays after its last use."""
     warm_up_s: float
     accepts_loss: bool = False
-    """The first initial sync ends after `warm_up_s`, whatever is missing."""
+    """If the node still lacks data after `warm_up_s`, it gives that up (`bootstrap/losses.py`)."""
     writes_quorums: bool = False
     """Whether the default level of writes is above `DC_ONE`."""
     clock_drift_max_ms: int

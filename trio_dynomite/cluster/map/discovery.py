@@ -1,9 +1,8 @@
 """Find the cluster by its seeds, which answer with the members that they know (`question.py`).
 
-1. A node serves only after it is **introduced**: it has the members of a running cluster, or nothing suggests
-   that there is one.
-2. A node without data does not begin a cluster alone while a seed is silent or refuses it.
-3. A node that may know too few members to count its replicas makes no quorum.
+1. A node serves only after it is **introduced**: it has the members of its cluster.
+2. An empty node gets them only from a node that serves, or by creating the cluster (`bootstrap/creation.py`).
+3. A node with data has them already. It gives its seeds some time to tell of changes.
 4. All nodes may have moved while they were stopped. So if the file gives a stored member another address,
    both are asked. That of the file is no seed, and so makes no caller familiar. It is given up when the
    member is found or forgotten, because the file may be the outdated one.
@@ -34,10 +33,6 @@ UNKNOWN_CLUSTER = (
     "needs the other nodes, which this node's data of an older version does not name: start one of them, or"
     " start this node once without cluster.seeds if there are none"
 )
-UNANSWERED_SEEDS = (
-    "needs the other nodes of cluster.seeds, which may have data that this new, wiped or restored node lacks:"
-    " start them, or correct cluster.seeds, where a single node names only itself"
-)
 
 
 @define(eq=False)
@@ -55,8 +50,6 @@ class Discovery:
     seeds: Seeds = field(factory=Seeds)
     wait_s: float = 0.0
     """How long to wait for silent seeds."""
-    _has_answer: bool = False
-    """A seed has sent its members."""
     _since_s: float | None = None
     _stranger_s: float = -inf
     """When a node of a running cluster last called that this one will take later."""
@@ -121,11 +114,8 @@ class Discovery:
             self.seeds.refused(address, reason)
             return reason
         self.seeds.refusals.pop(address, None)
-        # Another process of this machine knows no more than this one.
-        if not (self.table.may_be_owner and name in self.roster.settings.siblings):
-            self._has_answer = True
-            if self._knows_enough([one for one in self.seeds.silent if one != address]):
-                self._introduced("a seed sent the members")
+        if not self.table.may_be_owner and (self.table.does_any_serve or self.has_had_data):
+            self.introduce("a seed sent the members")
         return None
 
     def drop_default_token(self, refusal: str) -> None:
@@ -157,30 +147,27 @@ class Discovery:
             self.exchanges.publish([self.table.own])
 
     def _wait_for_seeds(self) -> None:
-        if self.founding.begins_no_cluster:
-            return
-        waited_s = self._waited_s
-        # Stored members that connect before the first question are not asked.
-        is_connected = self._is_sure_of_ring and any([peer.is_open for peer in self.roster.awake])
-        has_answer = self._has_answer or (is_connected and waited_s > self.wait_s)
         serving = next((peer for peer in self.roster.peers.values() if peer.is_serving), None)
         if serving is not None and self.table.may_be_owner:
             self.exchanges.exchange(serving)
         elif serving is not None:
-            self._introduced("a serving node sent the members")
-        elif has_answer and self._knows_enough(self._awaited_seeds):
-            self._introduced("a seed sent the members")
-        elif self._is_last or (self.seeds.are_connected and (self.stored.was_alone or waited_s > FIRST_S)):
-            self._introduced("there is no other node to ask")
-        elif waited_s > self.wait_s and not self.seeds.refusals and not self._may_be_missing_others:
-            self._introduced("no seed answered in time")
+            self.introduce("a serving node sent the members")
+        elif self.has_had_data and not self.founding.waits_for_owners and (how := self._how_without_seeds()):
+            self.introduce(how)
 
-    def _introduced(self, how: str) -> None:
+    def _how_without_seeds(self) -> str:
+        """Why a node with data need not wait for an answer any longer; "" if it does."""
+        if self._is_last or (
+            self.seeds.are_connected and (self.stored.was_alone or self._waited_s > FIRST_S)
+        ):
+            return "there is no other node to ask"
+        # Stored members that connect before the first question are not asked.
+        is_heard = any([peer.is_open for peer in self.roster.awake]) or not self.seeds.refusals
+        return "no seed answered in time" if is_heard and self._waited_s > self.wait_s else ""
+
+    def introduce(self, how: str) -> None:
+        """Go on with the members that are known."""
         table = self.table
-        if self.founding.waits_for_owners:
-            return
-        if self._may_be_called and not table.does_any_serve:
-            return
         if not table.is_introduced:
             table.is_introduced = True
             self.exchanges.publish(self.founding.begin_ring())
@@ -188,19 +175,14 @@ class Discovery:
             if self.may_lack_others:
                 self.roster.log("members.alone")
 
-    def _knows_enough(self, silent: Collection[Address | str]) -> bool:
-        """Whether the answers so far show the cluster, although these seeds have given none.
-
-        New nodes that only know each other must not begin a ring beside the one of a seed that is slower,
-        or refuses them."""
-        table = self.table
-        if table.does_any_serve:
-            return not table.may_be_owner  # one that serves decides if this node is new
-        # A node that was stopped while it was refused has a snapshot, but no range.
-        is_still_refused = self.seeds.refusals and self.data_ring.ring is None
-        if self.roster.store.is_restored and not (table.may_be_owner or is_still_refused):
-            return True
-        return not self.seeds.may_know_more(silent, table.known)
+    @property
+    def has_had_data(self) -> bool:
+        """Whether this node's directory shows that it has been in a cluster."""
+        store, is_durable = self.roster.store, self.stored.identity.is_durable
+        is_own_disk = (
+            is_durable and store.capabilities.is_scannable and not self.roster.own.data.is_other_disk
+        )
+        return self.data_ring.ring is not None or store.start.has_lost_data or is_own_disk
 
     @property
     def _is_last(self) -> bool:
@@ -215,38 +197,23 @@ class Discovery:
     def _waited_s(self) -> float:
         return 0.0 if self._since_s is None else self.roster.turn.mono_s - self._since_s
 
-    @property
-    def waits_for(self) -> str:
-        """The silent seeds that keep this node from serving, after they have had their time."""
-        return "" if self.table.is_introduced or self._waited_s <= self.wait_s else self.seeds.why_silent
+    def may_go_on_with(self, peers: int) -> bool:
+        """Whether a cache may begin with so many peers: the seeds have had their time, and few are silent."""
+        has_waited = self.table.has_seeds and self._waited_s > self.wait_s
+        return has_waited and not self.seeds.refusals and len(self.seeds.silent) <= peers
 
     @property
-    def _awaited_seeds(self) -> Collection[Address | str]:
-        """The silent seeds. After their time, only those that hang: they have started, and may have data."""
-        if self._waited_s <= self.wait_s:
-            return self.seeds.silent
-        hanging = () if self.roster.settings.accepts_loss else self.seeds.hanging
-        return [one for one in self.seeds.silent if one in hanging]
-
-    @property
-    def _may_be_missing_others(self) -> bool:
-        """Whether a silent seed may belong to a running cluster while this node has no data.
-
-        A refused connection and a missing list count as answers."""
-        # A node that was stopped while it waited has a snapshot, but no range and no other member.
-        is_new = self.data_ring.ring is None and len(self.table.known) == 1
-        return bool(self.seeds.silent) and (is_new or not self.roster.store.is_restored)
-
-    @property
-    def _may_be_called(self) -> bool:
+    def may_be_called(self) -> bool:
         """Whether a running cluster may be about to call. If all its seeds are empty, they do not know it."""
-        roster, now_s = self.roster, self.roster.turn.mono_s
-        is_new = (
-            roster.store.capabilities.is_scannable
-            and self.data_ring.ring is None
-            and not self.stored.was_alone
+        if (
+            self.table.is_introduced
+            or self.stored.was_alone
+            or not self.roster.store.capabilities.is_scannable
+        ):
+            return False
+        return (
+            self._waited_s < min(FIRST_S, self.wait_s) or self.roster.turn.mono_s - self._stranger_s < FIRST_S
         )
-        return (is_new and self._waited_s < min(FIRST_S, self.wait_s)) or now_s - self._stranger_s < FIRST_S
 
     # What may be missing
 
@@ -270,25 +237,13 @@ class Discovery:
     @property
     def no_quorum(self) -> str | None:
         """Why there is no quorum while this node cannot count its replicas."""
-        if self.data_ring.is_guess:
-            return UNANSWERED_SEEDS
         return UNKNOWN_CLUSTER if self.table.old.lacks_members and self.may_lack_others else None
-
-    @property
-    def _is_sure_of_ring(self) -> bool:
-        """Whether this node's data has a ring that is no guess."""
-        return self.data_ring.ring is not None and not self.data_ring.is_guess
-
-    @property
-    def is_finding_members(self) -> bool:
-        """Whether this node has yet to find out if it has the members of its cluster."""
-        return not (self.table.is_introduced and self._is_sure_of_ring)
 
     @property
     def needs_no_seeds(self) -> bool:
         """Whether its data names the cluster. A backup, or data of an older version, may name too few."""
         knows_others = len(self.table.known) > 1 and not self.data_ring.may_predate_moves
-        return self._is_sure_of_ring and (knows_others or self.stored.was_alone)
+        return self.data_ring.ring is not None and (knows_others or self.stored.was_alone)
 
     @property
     def is_only_seed(self) -> bool:

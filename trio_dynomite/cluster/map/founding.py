@@ -7,8 +7,7 @@ A file cannot say whether its node begins a cluster or joins one. So:
 2. An owner keeps the tokens of its earlier runs, whatever its file says.
 3. A node that an owner does not know as one is new. It asks the cluster map for its slots
    (`coordinator/moves/`). So does an empty node that has served alone.
-4. Only a node that reaches no owner makes its pending tokens real. If it knows of none, it does that for all
-   members.
+4. The node that creates a cluster makes the pending tokens of all members real (`bootstrap/creation.py`).
 5. A file without tokens gives each rack to its first node. That default yields to any announced token.
 
 Only entries of the table change here. The callers store and send them.
@@ -20,6 +19,7 @@ from typing import TYPE_CHECKING
 
 from attrs import define, evolve
 
+from trio_dynomite.cluster.identity import Identity
 from trio_dynomite.cluster.legacy import names_no_members
 from trio_dynomite.cluster.roster import Roster
 from trio_dynomite.membership.member import Member, Status
@@ -41,6 +41,7 @@ class Founding:
     roster: Roster
     table: MemberTable
     data_ring: DataRing
+    identity: Identity
     _was_learner: bool = False
     """Its data shows that it was new in a running cluster."""
     _withheld_s: float = 0.0
@@ -70,6 +71,12 @@ class Founding:
         """Let a node that has served alone and is empty meet a cluster as a new node."""
         if self.roster.has_served and self.table.own.tokens and self._is_unused:
             self._withhold()
+            self.leave_if_unused()
+
+    def leave_if_unused(self) -> None:
+        """Let such a node take the id of the other cluster."""
+        if self.table.has_seeds and self._is_unused:
+            self.identity.founders = frozenset()
 
     @property
     def _is_unused(self) -> bool:
@@ -81,16 +88,7 @@ class Founding:
     @property
     def waits_for_owners(self) -> bool:
         """Whether this node must begin no ring, since it was new in a running cluster."""
-        return self._was_learner and self.table.may_be_owner and not self.roster.settings.accepts_loss
-
-    @property
-    def begins_no_cluster(self) -> bool:
-        """Whether this node is alone, and can only join others."""
-        return (
-            len(self.table.known) == 1
-            and not as_owner(self.table.own).tokens
-            and not self.table.known_map.is_voted
-        )
+        return self._was_learner and self.table.may_be_owner
 
     # Deciding
 

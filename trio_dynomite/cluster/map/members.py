@@ -14,7 +14,6 @@ from trio_dynomite.cluster.map.founding import Founding
 from trio_dynomite.cluster.map.stored import StoredMembers
 from trio_dynomite.cluster.map.table import MemberTable
 from trio_dynomite.cluster.recovery.horizon import Horizons
-from trio_dynomite.cluster.recovery.runs import Runs
 from trio_dynomite.cluster.recovery.sources import Sources
 from trio_dynomite.membership.member import Member
 from trio_dynomite.topology.cluster_map import ClusterMap
@@ -33,14 +32,13 @@ class Members:
         known: dict[str, Member],
         identity: Identity,
         sources: Sources,
-        runs: Runs,
         horizons: Horizons,
         keep: Callable[[], None],
     ) -> None:
         data_ring = sources.data_ring
         self.table = table = MemberTable(roster, data_ring, known)
-        self.founding = founding = Founding(roster, table, data_ring)
-        self.stored = stored = StoredMembers(roster, table, founding, horizons, identity, data_ring, runs)
+        self.founding = founding = Founding(roster, table, data_ring, identity)
+        self.stored = stored = StoredMembers(roster, table, founding, horizons, identity, data_ring)
         self.exchanges = exchanges = Exchanges(roster, table, founding, stored, horizons, data_ring)
         self.admission = Admission(roster, table, founding, stored, exchanges, sources)
         self.discovery = Discovery(roster, table, founding, stored, exchanges, data_ring, keep)

@@ -5,8 +5,6 @@ from collections.abc import Callable, Collection, Iterable, Mapping
 from attrs import define, field
 
 from trio_dynomite.membership.member import Member
-from trio_dynomite.membership.ring import is_token_taken
-from trio_dynomite.membership.seeds import joined
 from trio_dynomite.model import Node
 
 Address = tuple[str, int]
@@ -30,8 +28,6 @@ class Seeds:
     """Called when there is a new one."""
     silent: Collection[Address | str] = ()
     """Seeds that did not answer the last question, and SOURCE if their list could not be read."""
-    hanging: Collection[Address] = ()
-    """Seeds that accepted the last connection, and have neither answered on it nor closed it."""
     refusals: dict[Address, str] = field(factory=dict)
     """Why seeds have refused this node. Another seed's answer does not change that."""
     ourselves: set[Address] = field(factory=set)
@@ -101,20 +97,12 @@ class Seeds:
     @property
     def are_connected(self) -> bool:
         """Whether all seeds and members were connected at the last check."""
-        return self.are_among(())
+        return self._unconnected is not None and not self._unconnected
 
     @property
     def name_no_other(self) -> bool:
         """Whether no seed can show this node its cluster, not even one of a list that is yet to be read."""
         return not (self.others or self.silent)
-
-    @property
-    def why_silent(self) -> str:
-        """Who has not answered; "" if all have."""
-        names = sorted([joined(*one) for one in self.silent if not isinstance(one, str)])
-        if names:
-            return f"no answer has come from {', '.join(names)}"
-        return "the list of seeds cannot be read" if self.silent else ""
 
     def name_only(self, peers: Mapping[str, Address]) -> bool:
         """Whether there is a list, and it names no other nodes than this one and these."""
@@ -122,27 +110,7 @@ class Seeds:
             return False
         return all([one in peers.values() or self.answered.get(one) in peers for one in self._listed_others])
 
-    def are_among(self, connected: Collection[str]) -> bool:
-        """Like `are_connected`, but a seed may be one of these peers under another host name."""
-        if self._unconnected is None:
-            return False
-        return all([self.answered.get(address) in connected for address in self._unconnected])
-
     def unmet(self, known: Mapping[str, Member]) -> list[Address]:
         """The seeds that are no members, present or forgotten."""
         met = self.ourselves.union(map(address_of, known.values()))
         return [one for one in self.all if one not in met and self.answered.get(one) not in known]
-
-    def are_most_unmet(self, known: Mapping[str, Member], *, or_half: bool) -> bool:
-        """Whether these are a majority."""
-        unmet = len(self.unmet(known))
-        return unmet > 0 and 2 * unmet + or_half > len(self.all)
-
-    def may_know_more(self, silent: Collection[Address | str], known: Mapping[str, Member]) -> bool:
-        """Whether a seed that is silent, or refuses this node, may be of a ring that it has not heard of.
-
-        A member is not, unless it knows another owner of this node's token."""
-        if any(map(is_token_taken, self.refusals.values())):
-            return True
-        members = set(map(address_of, known.values()))
-        return any([not isinstance(one, str) and one not in members for one in (*silent, *self.refusals)])

@@ -25,7 +25,6 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.map.founding import Founding
     from trio_dynomite.cluster.map.table import MemberTable
     from trio_dynomite.cluster.recovery.data_ring import DataRing
-    from trio_dynomite.cluster.recovery.runs import Runs
 
 
 @define(eq=False)
@@ -38,11 +37,9 @@ class StoredMembers:
     horizons: Horizons
     identity: Identity
     data_ring: DataRing
-    runs: Runs
     _has_begun: bool = False
-    _kept_since_ms: int | None = None
     _recalled: list[str] | None = None
-    """The members that its own data names, unless that may be outdated. `init` writes an empty list."""
+    """The members that its own data names, unless that may be outdated. An earlier `init` wrote none."""
 
     @property
     def last_ring(self) -> LastRing:
@@ -125,7 +122,6 @@ class StoredMembers:
             # A node that has just got a disk, or has no snapshot, must remember its loss until it has copied.
             start = roster.store.start
             has_lost = (start.is_unsaved or is_beside_disks(start.members)) and not roster.has_served
-            self._kept_since_ms = self.runs.since_ms
             members = encode_members(
                 roster.settings.cluster,
                 table.own.name,
@@ -133,15 +129,9 @@ class StoredMembers:
                 table.known_map.stored(),
                 self.identity.founders,
                 is_beside_disks=has_lost or self._is_beside_disks,
-                since_ms=self.runs.since_ms,
                 saved_syncs=self.data_ring.saved_syncs,
             )
             roster.store.metadata.keep_members(members)
-
-    def keep_age(self) -> None:
-        """Store the members if the cluster's age has changed, which goes with them."""
-        if self._kept_since_ms != self.runs.since_ms:
-            self.keep()
 
     def keeps_data(self, name: str) -> bool:
         """Whether a member's data may outlive it.
@@ -163,6 +153,6 @@ class StoredMembers:
     def _is_beside_disks(self) -> bool:
         """Whether this node's data ends with it, but another member has run, and may keep its own."""
         present = [one for one in self.table.known.values() if one.status is not Status.FORGOTTEN]
-        if self.runs.since_ms and not self.identity.founders:  # a file may list nodes that never ran
+        if not self.identity.founders:  # a file may list nodes that never ran
             present = [one for one in present if one.incarnation or one.is_durable]
         return not self.identity.is_durable and any([self.keeps_data(one.name) for one in present])

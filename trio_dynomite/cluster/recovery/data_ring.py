@@ -2,9 +2,6 @@
 
 It is stored with the data. So a node notices ranges that it lacks after the ring has changed, after it got
 another node's backup, or after it was stopped while it copied. These are MISSING (`replica_state.py`).
-
-A node that starts empty and alone cannot tell that from a cold start. If it then meets an older node that has
-more keys, or has lost its data, it takes its ring back, and copies as if it had started last.
 """
 
 from __future__ import annotations
@@ -82,10 +79,6 @@ class DataRing:
     """The slots that the data has completely: those of `ring`, and former ones until they are handed over."""
     previous_ring: Ring | None = None
     """`ring` at the start."""
-    began_ms: int = 0
-    """`Runs.since_ms` when the node began to serve without a ring, until it has met all others."""
-    is_guess: bool = False
-    """The node may be wiped or restored: it has begun `ring` without seeds that it still lacks."""
     may_predate_moves: bool = False
     """The data may be a backup from before a change of the ring, and not all peers have confirmed `ring`."""
     syncs: int = 0
@@ -106,8 +99,7 @@ class DataRing:
         self.syncs, self.saved_syncs = stored.get("syncs", 0), decode_stored(store.last_members).saved_syncs
         if "ring" in stored and not store.start.is_superseded:
             self.owner, self.ring, self._missing = stored["owner"], _ring_of(stored, ring), None
-            self.previous_ring, self.is_guess = self.ring, stored.get("is_guess", False)
-            self.began_ms = stored.get("began_ms", 0)
+            self.previous_ring = self.ring
             self.may_predate_moves = store.start.may_lack_writes or stored.get("may_predate_moves", False)
             self.may_predate_moves |= self.owner == self.me and self.syncs < self.saved_syncs
             self.held = union(stored.get("held", _slots_of(self.owner, self.ring)))
@@ -121,9 +113,8 @@ class DataRing:
         if self.ring is None:
             return {}
         ring = [encode_member(Member.of(node, 0)) for node in self.ring.nodes.values()]
-        unsure = {"is_guess": self.is_guess, "may_predate_moves": self.may_predate_moves}
-        origin = {"began_ms": self.began_ms, "syncs": self.syncs}
-        return unsure | origin | {"owner": self.owner, "ring": ring, "held": self.held}
+        origin = {"may_predate_moves": self.may_predate_moves, "syncs": self.syncs}
+        return origin | {"owner": self.owner, "ring": ring, "held": self.held}
 
     # What peers show
 
@@ -131,23 +122,14 @@ class DataRing:
         """Note that the stored data is older than a run which a peer has met."""
         self.may_predate_moves = True
 
-    def note_all_met(self) -> None:
-        """Note that no peer is left that could know an older cluster."""
-        self.began_ms = 0
-
-    def note_ring_confirmed(self) -> None:
-        """Note that the ring is no guess."""
-        self.is_guess = False
-
     def note_all_agree(self) -> None:
         """Note that the data is not from before a change of the ring."""
         self.may_predate_moves = False
 
     # Copying
 
-    def complete(self, ring: Ring, *, is_guess: bool = False, began_ms: int = 0) -> None:
-        """Note that the data has all of this node's ranges in `ring`. The keywords are as the fields."""
-        self.is_guess, self.began_ms = self.is_guess or is_guess, began_ms or self.began_ms
+    def complete(self, ring: Ring) -> None:
+        """Note that the data has all of this node's ranges in `ring`."""
         self.syncs = max(self.syncs, self.saved_syncs) + 1
         self.owner, self.ring, self._missing = self.me, ring, None
         self.held = union(self.held + _slots_of(self.me, ring))
@@ -159,12 +141,6 @@ class DataRing:
     def release(self, slots: range) -> None:
         """Note that these slots were handed over."""
         self.held = without(self.held, slots[0], slots[-1])
-
-    def take_back(self) -> None:
-        """Note that the data has no range completely after all."""
-        self.ring = self.previous_ring = self._missing = None
-        self.began_ms = 0
-        self.held = ()
 
     # What is missing
 

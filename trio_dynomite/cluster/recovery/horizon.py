@@ -7,9 +7,9 @@ find such a time (`repair/tombstones.py`, and `coordinator/limits/garbage.py` in
 2. A copy that may be older than a horizon drops what is as old, and reads again what is still valid. That is
    a restored copy or one that was made from it, a slot that other nodes had meanwhile, or one that a partial
    horizon has left out.
-3. A horizon proves nothing about a **latecomer**: a member that was unknown when it was decided, or that
-   brings back writes which all others had lost (`losses.py`). So each latecomer has a timestamp. Horizons up
-   to it remove none of its records, and no tombstones here. The next round waits for it, and replaces them.
+3. A horizon proves nothing about a **latecomer**: a member that was unknown when it was decided. So each
+   latecomer has a timestamp. Horizons up to it remove none of its records, and no tombstones here. The next
+   round waits for it, and replaces them.
 4. These timestamps are stored, and every node passes all of them on before any horizon.
 5. In a divided slot, a horizon speaks only for the parts that its sender holds (`non_owned.py`).
 
@@ -21,7 +21,7 @@ this node no longer owns. Once it has a horizon, `Store.merge` ignores older rec
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from itertools import compress, islice
+from itertools import islice
 from typing import Any
 
 from attrs import define, field
@@ -35,9 +35,8 @@ from trio_dynomite.cluster.roster import Roster
 from trio_dynomite.data.effect import unpack_record
 from trio_dynomite.data.stamp import horizon_at, is_partial, pack, unpack
 from trio_dynomite.protocol.calls import RaiseHorizon, Share
-from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.store import OUTDATED, Store
-from trio_dynomite.storage.tombstones import Sweep, copy_afresh, drop_until, slots_with_garbage
+from trio_dynomite.storage.tombstones import Sweep, copy_afresh, drop_until
 from trio_dynomite.topology.divided import holds, is_divided, part_ends
 
 LATECOMERS = b"late members"
@@ -168,11 +167,6 @@ class Horizons:
         """The timestamp until which a member had no part in horizons; 0 if it had in all."""
         return self._until.get(name, 0)
 
-    def note_late(self, names: Collection[str]) -> None:
-        """Note that these members have had no part in any horizon so far."""
-        self._note(names, horizon_at(self.roster.turn.now_ms))
-        self._spread()
-
     def note_listed(self, names: Collection[str]) -> None:
         """Note members that the stored data does not know."""
         self._note(names, max(self.roster.store.horizons))
@@ -191,13 +185,6 @@ class Horizons:
         if was_alone and has_keys and not (may_have_known or roster.store.start.may_lack_writes):
             self._note([roster.node.name], now)
         self._spread()
-
-    def note_unmet(self, unmet: list[Peer]) -> None:
-        """Note peers that may be previous owners. They are late if some horizons do not wait for them."""
-        store = self.roster.store
-        slots = slots_with_garbage(store).union(compress(range(SLOTS), store.horizons))
-        if slots.difference(*map(self.roster.replica.slots_shared_with, unmet)):
-            self.note_late([peer.name for peer in unmet])
 
     def _note(self, names: Collection[str], until: int) -> bool:
         """Return whether it is news."""

@@ -90,6 +90,7 @@ class RecordServer:
             page.latecomers = tuple(self.horizons.latecomers())
             page.revoked = self.roster.revoked.of(self.acceptor.peer.node.id)
             page.held, page.is_no_source = self.data_ring.held, self.data_ring.ring is None
+            page.is_behind = self.roster.own.data.is_recovering
             self.acceptor.peer.sync.served(self.roster.own.view_number)
             self.roster.coordinator.uncommitted.hold_page(
                 self.acceptor.peer,

@@ -1,7 +1,8 @@
 """Runs: when a node's data has been in use, and what peers conclude from that.
 
 Nodes tell each other when their runs began, and store that. A node whose data does not know a run that a peer
-has met has gone back in time: it is RECOVERING (`replica_state.py`).
+has met has gone back in time: it is RECOVERING (`replica_state.py`). If an operator has given such data up,
+it cannot return: the cluster would take its keys for deleted, and they would be lost a second time.
 """
 
 from collections.abc import Collection, Mapping, Sequence
@@ -9,7 +10,6 @@ from typing import Any
 
 from attrs import define, field
 
-from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.model import Node
 from trio_dynomite.protocol.messages import History
 
@@ -36,7 +36,7 @@ class Runs:
     """Peers that, at some time in this run, may have lacked writes that they had acknowledged."""
     saw_later_run: set[str] = field(factory=set)
     """Peers that have met a run of this node which its data does not know."""
-    since_ms: int = 0
+    gave_up_ms: int = 0
     """As in `History`."""
     began_ms: int = 0
     """When this run began."""
@@ -47,41 +47,50 @@ class Runs:
     _lost_ms: dict[str, int] = field(factory=dict)
     """For peers that have gone back in time: when a run began that this node has met, and their data does not
     know. It is stored, because a peer may crash before it has noted that."""
+    _given_up_ms: dict[str, int] = field(factory=dict)
+    """The `gave_up_ms` of peers."""
 
-    def begin(self, stored: Mapping[str, Any], now_ms: int, *, since_ms: int, is_own: bool) -> None:
+    def begin(self, stored: Mapping[str, Any], now_ms: int, *, is_own: bool) -> None:
         """Add this run. It begins after the earlier ones, whatever the clock says."""
         earlier_ms = stored.get("runs_ms", [0]) if is_own else [0]
         self._runs_ms = (*earlier_ms, max(now_ms, earlier_ms[-1] + 1))[-_RUNS_MAX:]
         self.began_ms = now_ms
-        self.since_ms = since_ms
+        self.gave_up_ms = stored.get("gave_up_ms", 0) if is_own else 0
+        self._given_up_ms = dict(stored.get("peers_gave_up_ms", {}))
         self._met_ms = dict(stored.get("peers_started_ms", {}))
         self._lost_ms = dict(stored.get("peers_lost_ms", {}))
 
     def stored(self, peers: Collection[str]) -> dict[str, Any]:
         """The runs of this node and these peers, in the form that `begin` reads."""
-        met_ms = {name: self._met_ms[name] for name in peers if name in self._met_ms}
-        lost_ms = {name: ms for name, ms in self._lost_ms.items() if name in peers}
-        own = {"runs_ms": self._runs_ms, "since_ms": self.since_ms}
-        return own | {"peers_started_ms": met_ms, "peers_lost_ms": lost_ms}
+        of_peers = {
+            "peers_started_ms": self._met_ms,
+            "peers_lost_ms": self._lost_ms,
+            "peers_gave_up_ms": self._given_up_ms,
+        }
+        stored = {key: {name: ms[name] for name in peers if name in ms} for key, ms in of_peers.items()}
+        return stored | {"runs_ms": self._runs_ms, "gave_up_ms": self.gave_up_ms}
 
     def forget(self, name: str) -> None:
         """Forget the runs under a name, which a new member has now."""
-        self._met_ms.pop(name, None)
-        self._lost_ms.pop(name, None)
+        for times_ms in (self._met_ms, self._lost_ms, self._given_up_ms):
+            times_ms.pop(name, None)
         self.were_recovering.discard(name)
         self.saw_later_run.discard(name)
 
-    def has_met(self, peer: Peer) -> bool:
-        """Whether a peer has accepted this node's data at some time."""
-        return peer.sync.was_synced or peer.name in self._met_ms
-
-    def recovered(self) -> None:
-        """Note that the data has the writes of all earlier runs, also of those that it does not know."""
+    def recovered(self, *, gives_disk_up: bool) -> None:
+        """Note that the data has the writes of all earlier runs, or all that an operator has not given up."""
         self._runs_ms = self._runs_ms[-1:]
+        if gives_disk_up:
+            self.gave_up_ms = self._runs_ms[-1]
+
+    def was_given_up(self, name: str, history: History | None) -> bool:
+        """Whether a peer runs with data from before an operator gave its disk up."""
+        given_up_ms = self._given_up_ms.get(name, 0)
+        return history is not None and any([0 < ms < given_up_ms for ms in history.runs_ms])
 
     def history(self, caller: Node | None) -> History:
         """This node's history; for a caller, also what this node knows of that one."""
-        history = History(self._runs_ms, since_ms=self.since_ms)
+        history = History(self._runs_ms, gave_up_ms=self.gave_up_ms)
         if caller is not None:
             history.saw_later_run = caller.name in self._lost_ms
         return history
@@ -93,6 +102,8 @@ class Runs:
             if lost := [ms for ms in met if ms not in runs_ms and ms > min(runs_ms)]:
                 self._lost_ms[name] = max(lost)
             self._met_ms[name] = runs_ms[-1]
+        if history.gave_up_ms > self._given_up_ms.get(name, 0):
+            self._given_up_ms[name] = history.gave_up_ms
         if history.is_behind or name in self._lost_ms:
             self.were_recovering.add(name)
         if history.saw_later_run:

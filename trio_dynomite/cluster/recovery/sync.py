@@ -78,6 +78,8 @@ class Sync:
     peer_horizons: PeerHorizons = field(init=False)
     _is_peer_recovering: bool = False
     """At the last question."""
+    _was_peer_behind: bool = False
+    """It may have lacked acknowledged writes at some page."""
     _asked: dict[int, int] = field(factory=dict)
     """The digests of the last question, if it wanted horizons."""
     _is_mixed: bool = False
@@ -118,7 +120,7 @@ class Sync:
     def note_read(self) -> None:
         """Note what this sync has brought, after it has ended."""
         own = self.roster.own
-        self.sources.note_read(self.peer.name, self.withheld)
+        self.sources.note_read(self.peer.name, self.withheld, is_behind=self._was_peer_behind)
         if own.fitness.lacks_data:
             own.data = own.data.copied(common(self._held, spans_of(self.slots)))
 
@@ -185,6 +187,7 @@ class Sync:
         if page.withheld:  # during a change of the ring, the peer names those of all its replica sets
             self.withheld.update(set(page.withheld).intersection(self.slots))
         self.sources.note_page(self.peer.name, has_ring=not page.is_no_source)
+        self._was_peer_behind |= page.is_behind or self._is_peer_recovering
         self._held = common(self._held, page.held or ())
         if self._parts is not None:
             self._learn_part(page, self._parts.slot)

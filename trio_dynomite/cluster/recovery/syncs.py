@@ -13,7 +13,6 @@ from attrs import define, field
 
 from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.cluster.recovery.horizon import Horizons
-from trio_dynomite.cluster.recovery.losses import Losses
 from trio_dynomite.cluster.recovery.sources import Sources
 from trio_dynomite.cluster.recovery.sync import Sync
 from trio_dynomite.cluster.roster import Roster
@@ -35,7 +34,6 @@ class Syncs:
     roster: Roster
     sources: Sources
     horizons: Horizons
-    losses: Losses
     knows_previous_owners: Callable[[], bool]
     """As in `cluster/map/epochs.py`."""
     under_way: dict[str, Sync] = field(factory=dict)
@@ -235,8 +233,6 @@ class Syncs:
         primaries = enumerate(ended.primaries) if ended.ring_digest == roster.own.ring.digest else ()
         agreed = [number for number, primary in primaries if primary == roster.node.name]
         peer.sync.complete(ended.view_number or 0, agreed, is_in_part=bool(ended.withheld))
-        if not ended.withheld:
-            self.losses.note_read(peer)
         ended.note_read()
         if roster.coordinator.table.is_changing_anywhere:  # quorums may have waited for this previous replica
             roster.coordinator.failover.replica_sets_changed(peer)

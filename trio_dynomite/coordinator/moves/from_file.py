@@ -7,7 +7,7 @@ own. The rules:
 2. A list is proposed when all its running nodes have it. So must two owners or most of the voters, which may
    be nodes that it deletes. So one wrong file changes nothing.
 3. A deleted node stays an owner until its slots are copied. Without a vote, it is dropped only if it is down,
-   and if others have all its writes or `storage.accept_loss` gives them up. A new node that running nodes
+   and if others have all its writes or an operator gives them up. A new node that running nodes
    still refuse cannot see their writes and votes, so it leaves that decision to the others.
 4. Nodes that have served different rings in epoch 0 vote on one of them.
 5. With seeds, the file of a removed node asks for nothing: it is older than the removal.
@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING
 from attrs import define, evolve, field
 from msgspec.structs import replace
 
-from trio_dynomite.cluster.map.discovery import UNANSWERED_SEEDS
+from trio_dynomite.cluster.bootstrap.losses import Losses
 from trio_dynomite.cluster.map.members import Members
 from trio_dynomite.config.kinds import PRIMARIES
 from trio_dynomite.coordinator.moves.last_copy import LastCopy
@@ -45,6 +45,7 @@ class FromFile:
 
     roster: Roster
     members: Members
+    losses: Losses
     last_copy: LastCopy
     proposals: Proposals
     is_wanted: bool = False
@@ -159,7 +160,11 @@ class FromFile:
         staying = [name for name in agreeing if name not in self._deleted]
         first = (self._owners(staying) or staying)[0]
         is_stuck = not is_majority(answers, voters) and first == self.roster.node.name
-        if droppable and (self.roster.settings.accepts_loss if self.needed else is_stuck):
+        if self.needed:
+            self.losses.accept_by_setting()
+        if droppable and (
+            self.losses.is_accepted and first == self.roster.node.name if self.needed else is_stuck
+        ):
             if self.needed:
                 self.roster.log(
                     "data.given_up", reason=f"only {', '.join(self.needed)} may have had some writes"
@@ -179,8 +184,6 @@ class FromFile:
         """Why the change must wait. `voters` lacks those that are deleted and down."""
         roster, members = self.roster, self.members
         self.with_other_list = []
-        if unsure := sorted([name for name, one in answers.items() if one.awaits_seeds]):
-            return f"a change of the ring waits for {unsure[0]}, which {UNANSWERED_SEEDS}"
         if members.table.has_seeds:
             return ""
         refusing = [name for name, peer in roster.peers.items() if members.admission.is_unknown_to(peer)]

@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING
 from attrs import define
 
 from trio_dynomite.cluster.map.members import Members
-from trio_dynomite.cluster.recovery.runs import Runs
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.roster import Roster
@@ -25,7 +24,6 @@ class LastCopy:
 
     roster: Roster
     members: Members
-    runs: Runs
     table: RoutingTable
 
     def why_needed(self, name: str) -> str:
@@ -45,8 +43,6 @@ class LastCopy:
             )
         sure = self._sure() - unstored
         for replica_set in self.table.replica_sets if self.roster.store.capabilities.is_scannable else ():
-            if name in replica_set.local_names and self._has_begun_alone(replica_set):
-                return f"{name} may have data, and this node has started empty without it: start {name}"
             if awaited := " or ".join(sorted(self._last_writers(replica_set, name, sure))):
                 return f"{name} may have acknowledged writes that no serving replica has: start {awaited}"
         return ""
@@ -66,19 +62,13 @@ class LastCopy:
         """The end of a sentence that says how to go on without a node."""
         if self.members.table.has_seeds:
             return "or use `remove --force`"
-        return "or delete it from [[nodes]], and start one node with storage.accept_loss=true"
+        return "or delete it from [[nodes]], and run `trio-dynomite accept-loss`"
 
     def _running_with_data(self) -> set[str]:
         """Of a node that lacks some of its data, the replica sets know which only while they change."""
         roster, is_changing = self.roster, self.table.is_changing
         names = {name for name, peer in roster.peers.items() if is_changing and peer.is_serving}
         return names | {name for name, fitness in roster.running().items() if not fitness.lacks_data}
-
-    def _has_begun_alone(self, replica_set: ReplicaSet) -> bool:
-        """Whether this replica has met none of the others. It may have been wiped meanwhile."""
-        has_met = any(map(self.runs.has_met, replica_set.copies))
-        keeps_data = any([self.members.stored.keeps_data(peer.name) for peer in replica_set.copies])
-        return replica_set.is_replica and not has_met and keeps_data
 
     def _sure(self) -> set[str]:
         """The running nodes that have all writes they have acknowledged."""

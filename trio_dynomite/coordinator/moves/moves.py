@@ -77,11 +77,11 @@ class Moves:
     def __attrs_post_init__(self) -> None:
         roster, cluster = self.roster, self.cluster
         members = self.members = cluster.members
-        self.last_copy = LastCopy(roster, members, cluster.runs, self.table)
+        self.last_copy = LastCopy(roster, members, self.table)
         self.learning = Learning(roster, self.last_copy, cluster.syncs, cluster.unsaved, self.table)
         self.voting = Voting(roster, cluster.members)
         self.proposals = Proposals(roster, members, self.voting, self.progress)
-        self.from_file = FromFile(roster, members, self.last_copy, self.proposals)
+        self.from_file = FromFile(roster, members, cluster.losses, self.last_copy, self.proposals)
         self.lost = LostNodes(roster, members, self.last_copy, self.proposals)
         roster.broadcasts.listen(AskProgress, lambda call: self.progress())
 
@@ -162,7 +162,7 @@ class Moves:
             is_empty=is_leaving and not (has_hints or self.uncommitted.unresolved) and self.handoff.is_done,
             obstacle=obstacle,
             weight=roster.settings.weight,
-            awaits_seeds=self.cluster.data_ring.is_guess,
+            awaits_seeds=self.cluster.quorum_check.awaits_seeds,
             node_list=self.members.table.deleting_list or self.from_file.node_list,
         )
 

@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING, Any
 from attrs import define, field
 from msgspec.structs import replace
 
-from trio_dynomite.cluster.map.discovery import UNANSWERED_SEEDS
 from trio_dynomite.cluster.map.members import Members
 from trio_dynomite.coordinator.moves.voting import Voting, call_member
 from trio_dynomite.protocol.calls import AskProgress, Progress
@@ -145,8 +144,6 @@ class Proposals:
             self._attempt(proposal)
         elif not proposal.adopts and any([one.has_tokens and one.epoch == epoch for one in answers.values()]):
             self._end(HAS_TOKENS)
-        elif unsure := sorted([name for name, one in answers.items() if one.awaits_seeds]):
-            self._failed(proposal, f"the first plan waits for {unsure[0]}, which {UNANSWERED_SEEDS}")
         elif missing := sorted(set(owners) - agreeing - excused):
             self._failed(proposal, f"the first plan needs all owners: start or upgrade {', '.join(missing)}")
         else:

@@ -136,9 +136,11 @@ class Voting:
         ballot.done(has_won)
 
     def _vote(self, call: AskVote) -> Vote | None:
-        """Promise or accept, if this node has the same map and has promised nothing higher."""
+        """Promise or accept, if this node has the same map and has promised nothing higher.
+
+        A disk that is new or has gone back in time may have forgotten a vote, so it first recovers."""
         members = self.members
-        if not members.table.is_introduced:
+        if members.table.data_ring.ring is None or self.roster.own.data.is_recovering:
             return None
         members.exchanges.hear([], call.cluster_map)
         vote = members.table.known_map.vote

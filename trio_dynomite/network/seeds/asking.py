@@ -54,8 +54,6 @@ class Asking:
     """The seeds whose other machines are being looked up."""
     _led_here: dict[Address, set[tuple[socket.AddressFamily, str]]] = field(factory=dict)
     """For each seed that turned out to be this node, the addresses that its name had then."""
-    _hanging: set[Address] = field(factory=set)
-    """The seeds that accepted the last connection, and have neither answered on it nor closed it."""
     _read_s: float = -inf
     """When the list was last read."""
     _retry_s: float = 0.0
@@ -69,10 +67,7 @@ class Asking:
 
     async def run(self, *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
         """Ask the seeds repeatedly, until cancelled."""
-        self.members.discovery.seeds.on_met, self.members.discovery.seeds.hanging = (
-            self.wake_up,
-            self._hanging,
-        )
+        self.members.discovery.seeds.on_met = self.wake_up
         task_status.started()
         async with trio.open_nursery() as questions:  # a seed that hangs delays no other
             while True:
@@ -103,8 +98,6 @@ class Asking:
     def _check(self) -> list[Address]:
         """Tell the members the seeds, and return the addresses to ask."""
         listed = self.seeds and [one for seed in self.seeds for one in (seed, *self._behind.get(seed, ()))]
-        if listed and self._hanging and self.members.discovery.is_finding_members:
-            listed += sorted(self._hanging)  # a registry drops them, but they may have the keys
         to_ask: list[Address] = []
         self.caller.hub.turn(lambda: to_ask.extend(self.members.discovery.to_ask(listed)))
         self.silent.intersection_update([SOURCE, *to_ask])
@@ -179,49 +172,36 @@ class Asking:
             log.info(f"{what}: {'readable' if isinstance(who, str) else 'reachable'} again")
 
     async def _ask(self, address: Address) -> None:
-        if await self._question(address):  # a proxy in front of a stopped node closes at once
-            self._hanging.discard(address)
+        await self._question(address)
         if address in self.members.discovery.seeds.ourselves:
             self._led_here[address] = set()  # if the name fails now, it is asked again later
             with suppress(OSError):
                 self._led_here[address] = await addresses_of(address[0])
         self._open.discard(address)
 
-    async def _connect(self, host: str, port: int, timeout_s: float) -> socket.socket:
-        address = host, port
+    async def _question(self, address: Address) -> None:
         try:
-            sock = await connect(host, port, timeout_s)
-        except trio.TooSlowError:
-            self._hanging.discard(address)
-            raise
-        if address in self.members.discovery.seeds.all:
-            self._hanging.add(address)
-        return sock
-
-    async def _question(self, address: Address) -> bool:
-        """Return whether it has ended in time, with an answer or without."""
-        try:
-            line = await self.caller.call(partial(self._connect, *address))
+            line = await self.caller.call(partial(connect, *address))
         except trio.TooSlowError:
             self._note(address, "connecting timed out", is_silent=True)
-            return False
+            return
         except UnprovenError as error:
             self.caller.hub.turn(partial(self.members.discovery.seeds.refused, address, str(error)))
             self._note(address, str(error))
-            return True
+            return
         except OSError as error:
             is_nobody = isinstance(error, ConnectionRefusedError) or is_unknown_host(error)
             self._note(address, error.strerror or str(error), is_silent=not is_nobody)
-            return True
+            return
         try:
             if address in (self.seeds or ()) and address not in self._behind:
                 await self._resolve(address)  # before its answer can count as that of all seeds
-            return await self._await_answer(address, line)
+            await self._await_answer(address, line)
         except BaseException:
             self.caller.hub.turn(lambda: line.close("the question was given up"))
             raise
 
-    async def _await_answer(self, address: Address, line: Line) -> bool:
+    async def _await_answer(self, address: Address, line: Line) -> None:
         ended = trio.Event()
         question = Question(
             self.handshake,
@@ -236,8 +216,7 @@ class Asking:
             question.start()
 
         self.caller.hub.turn(open_question)
-        with trio.move_on_after(ANSWER_S) as waiting:
+        with trio.move_on_after(ANSWER_S):
             await ended.wait()
         self.caller.hub.turn(lambda: line.close("it was asked"))
         self._note(address, question.failure or "", is_silent=not question.is_answered)
-        return not waiting.cancelled_caught

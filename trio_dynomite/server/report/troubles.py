@@ -17,7 +17,6 @@ from trio_dynomite.config.checks import lacks_homes
 from trio_dynomite.config.security import CERTIFICATE_DAYS
 from trio_dynomite.coordinator.limits.full_memory import FULL_RATIO
 from trio_dynomite.data.databases import key_of
-from trio_dynomite.membership.seeds import joined
 from trio_dynomite.model import NodeState
 from trio_dynomite.storage.usage import NO_EVICTION
 from trio_dynomite.topology.steps import why_incomplete
@@ -136,10 +135,8 @@ def incident_totals(server: Checked) -> dict[str, int]:
     coordinator, statistics = server.coordinator, server.statistics
     start = coordinator.store.start
     has_gone_back = start.has_lost_data and coordinator.store.capabilities.is_remote
-    accepts_loss = coordinator.roster.settings.accepts_loss
-    is_loss_known = start.has_lost_data or accepts_loss
     is_behind = (start.is_unsaved or not start.has_lost_data) and start.may_lack_writes
-    may_have_lost = is_behind and coordinator.cluster.identity.is_durable and not accepts_loss
+    may_have_lost = is_behind and coordinator.cluster.identity.is_durable
     return {
         "writes_discarded": coordinator.cluster.conflicts.count,
         "out_of_memory": coordinator.counters.out_of_memory,
@@ -148,7 +145,6 @@ def incident_totals(server: Checked) -> dict[str, int]:
         "server_lost_data": int(has_gone_back and coordinator.own.data.has_recovered_with_loss),
         "writes_unsaved": int(may_have_lost and coordinator.own.data.has_recovered_with_loss),
         "disk_lost_data": int(bool(start.lost_files)),
-        "range_lost": int(coordinator.cluster.losses.has_served_empty and not is_loss_known),
         "name_conflicts": coordinator.cluster.detector.gossip_view.name_conflicts,
         "flush_failed": statistics.failed_flushes,
         "clients_refused": statistics.rejected,
@@ -202,16 +198,8 @@ def _of_node(server: Checked) -> Iterator[Trouble]:
         yield Trouble("replicas_deleted", reason=", ".join(deleted))
     if awaited := sorted({name for tail in coordinator.uncommitted.unresolved for name in tail.waits_for}):
         yield Trouble("writes_in_doubt", reason=f"it needs {', '.join(awaited)} to keep or withdraw them")
-    if coordinator.cluster.members.discovery.waits_for:
-        yield Trouble("seeds_silent", reason=coordinator.cluster.members.discovery.waits_for)
-    elif roster.has_served and coordinator.cluster.members.discovery.may_lack_others:
+    if roster.has_served and coordinator.cluster.members.discovery.may_lack_others:
         yield Trouble("members_unknown")
-    elif (
-        roster.has_served
-        and coordinator.cluster.identity.may_be_wiped
-        and (unmet := coordinator.cluster.members.discovery.unmet_seeds)
-    ):
-        yield Trouble("seeds_unmet", reason=", ".join([joined(*address) for address in unmet]))
     if coordinator.cluster.members.discovery.is_only_seed and coordinator.cluster.identity.is_durable:
         yield Trouble("seeds_lack_others")
     if coordinator.cluster.detector.gossip_view.is_name_taken:

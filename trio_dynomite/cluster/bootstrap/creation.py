@@ -1,0 +1,213 @@
+"""A cluster is created once. Only its **founders**, the disks that were there, serve without a copy.
+
+A timeout or a refused connection does not show that a node has no data. So:
+
+1. All members and seeds must answer, know the same members, and be empty. Two nodes that create at the same
+   time therefore create the same cluster.
+2. Unless an operator asks for it, no machine may know of an earlier cluster. Its disks may be unmounted.
+3. If no node keeps data, there is none to miss. Such a cache begins without the nodes that are away.
+
+Data of earlier versions, or of a renamed cluster, may have no founders. Its nodes then become these.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+from typing import Any
+
+from attrs import define
+
+from trio_dynomite.cluster.identity import Founders, Identity
+from trio_dynomite.cluster.map.members import Members
+from trio_dynomite.cluster.roster import Roster
+from trio_dynomite.membership.ring import as_owner
+from trio_dynomite.membership.seeds import joined
+from trio_dynomite.protocol.calls import AskFounder, Founder
+
+_ASK_S = 0.1
+_NO_OWNER = (
+    "all nodes only join: if none has kept its data, delete `joins` or `replaces` from the file of one"
+)
+
+
+@define(eq=False)
+class Creation:
+    """One node's part in creating its cluster."""
+
+    roster: Roster
+    identity: Identity
+    members: Members
+    keep: Callable[[], None]
+    """Stores the identity."""
+    why_only_by_command: Callable[[], str] = lambda: ""
+    """Why this machine cannot tell that there was no cluster before; "" if it can."""
+    on_identified: Callable[[int], None] = lambda cluster: None
+    """Called with the cluster's id on a node that keeps data, to record it apart from that data."""
+    _refusal: str = ""
+    """Why the last attempt has failed."""
+    _is_asking: bool = False
+    _next_s: float = 0.0
+
+    def __attrs_post_init__(self) -> None:
+        self.roster.broadcasts.listen(AskFounder, lambda call: self._founder())
+
+    # The founders
+
+    def join(self, founders: Founders) -> None:
+        """Adopt the founders of another node of the cluster, if they are the ones that all nodes adopt."""
+        identity, own = self.identity, self.identity.founders
+        is_anew = identity.data in founders - own and self._is_empty
+        # Caches merge, and nodes of 0.5.0 may found one cluster in overlapping groups.
+        is_lower = sorted(founders) < sorted(own) and (founders & own or not identity.durable_nodes)
+        if founders and (is_anew or is_lower or not own):
+            identity.founders = founders
+            self.keep()
+            self.members.stored.keep()
+            self.record()
+            self.roster.log("cluster.identified", cluster=f"{identity.cluster:016x}")
+
+    def record(self) -> None:
+        """Let the machine know that the cluster exists."""
+        if self.identity.founders and self._keeps_data:
+            self.on_identified(self.identity.cluster)
+
+    # What this node can tell
+
+    @property
+    def _keeps_data(self) -> bool:
+        return self.identity.is_durable and self.roster.store.capabilities.is_scannable
+
+    @property
+    def _is_cache(self) -> bool:
+        can_copy = self.roster.store.capabilities.is_scannable
+        return not (can_copy and any(map(self.members.stored.keeps_data, self.members.table.known)))
+
+    @property
+    def _is_empty(self) -> bool:
+        store = self.roster.store
+        has_records = store.capabilities.is_scannable and not self.roster.replica.is_empty
+        return self.members.table.data_ring.ring is None and not (has_records or store.start.other_data)
+
+    def _absent(self) -> list[str]:
+        discovery = self.members.discovery
+        stopped = [name for name, peer in self.roster.peers.items() if not peer.is_up]
+        unmet = [joined(*seed) for seed in discovery.unmet_seeds]
+        return sorted(stopped + unmet) + ["the list of seeds"] * discovery.lacks_list
+
+    def _why_wait(self) -> str:
+        """Rules 1 and 3, as far as they are about the nodes that this one knows."""
+        discovery, absent = self.members.discovery, self._absent()
+        answering = [peer for peer in self.roster.peers.values() if peer.is_up]
+        if absent and not (self._is_cache and discovery.may_go_on_with(len(answering))):
+            return f"no answer has come from {', '.join(absent)}"
+        return "a running cluster may yet call" if discovery.may_be_called else ""
+
+    def _why_not_by_itself(self) -> str:
+        """Rule 2."""
+        if self._is_cache:
+            return ""
+        if self.identity.founders or self.members.discovery.has_had_data:
+            return f"{self.identity.name} has been in a cluster"
+        return self.why_only_by_command() if self._keeps_data else ""
+
+    def _founder(self) -> Founder:
+        table = self.members.table
+        ring_digest = 0 if table.has_seeds else self.roster.own.ring.digest
+        members = sorted(self.roster.own.ring.nodes)
+        why = self._why_wait(), self._why_not_by_itself()
+        has_ring = table.data_ring.ring is not None
+        return Founder(self.identity.data, members, ring_digest, self._is_empty, has_ring, *why)
+
+    @property
+    def obstacle(self) -> str:
+        """Why an empty node that has met no cluster does not create one, and how to go on; else ""."""
+        if not self._is_empty or (self.identity.founders and not self._is_cache):
+            return ""
+        waits, forbids = self._why_wait(), self._why_not_by_itself()
+        if forbids:
+            return (
+                f"it has no data, but {forbids}{waits and f', and {waits}'}. Mount the data, or start the"
+                " nodes that have it. To begin an empty cluster, run `trio-dynomite create`"
+            )
+        reason = waits or self._refusal or f"{self._first} has not created it yet"
+        return f"it has no data, and a new cluster needs all its nodes and seeds: {reason}"
+
+    # Creating
+
+    @property
+    def _first(self) -> str:
+        return min(self.roster.running())
+
+    def tick(self) -> None:
+        """Try to create the cluster, if this is its first node."""
+        now_s, table = self.roster.turn.mono_s, self.members.table
+        lacks_id = not self.identity.founders and (self._keeps_data or bool(self.roster.peers))
+        lacks_ring = not table.is_introduced and self._is_cache and not table.does_any_serve
+        if not (lacks_id or lacks_ring) or self._is_asking or now_s < self._next_s:
+            return
+        if self._first == self.identity.name and not self._why_wait():
+            self._is_asking, self._next_s = True, now_s + _ASK_S
+            self.create(self._tried, is_command=False)
+
+    def _tried(self, refusal: str) -> None:
+        self._is_asking, self._refusal = False, refusal
+
+    def create(self, done: Callable[[str], None], *, is_command: bool = True) -> None:
+        """Ask all nodes, and create the cluster if they allow it. `done` gets the reason if not, or ""."""
+        answers: dict[str, Any] = {}
+        asked = [peer for peer in self.roster.peers.values() if peer.is_up]
+
+        def answered(name: str, answer: Any) -> None:
+            answers[name] = answer
+            if len(answers) > len(asked):  # the last answer may be the end of a link
+                self.roster.turn.soon(lambda: done(self._decide(answers, is_command=is_command)))
+
+        for peer in asked:
+            self.roster.broadcasts.send(peer, AskFounder(), partial(answered, peer.name))
+        answered(self.identity.name, None)
+
+    def _decide(self, answers: dict[str, Any], *, is_command: bool) -> str:
+        own = answers[self.identity.name] = self._founder()
+        if reason := _why_not_agreed(answers, own) or _why_not_all(answers, self.roster.running()):
+            return reason
+        if with_data := sorted([name for name, one in answers.items() if not one.is_empty]):
+            if not (self.identity.founders or self._absent() or is_command):
+                self._found(frozenset([one.data for one in answers.values() if one.has_ring]))
+            return f"the cluster exists: {', '.join(with_data)} has data"
+        if reason := _why_not_new(answers, own, is_command=is_command):
+            return reason
+        if not any([as_owner(one).tokens for one in self.members.table.known.values()]):
+            return _NO_OWNER
+        self.members.discovery.introduce("it has created the cluster")
+        if not self._absent() and (self._keeps_data or len(answers) > 1):  # a lone cache may meet its cluster
+            self._found(frozenset([one.data for one in answers.values()]))
+        return ""
+
+    def _found(self, founders: Founders) -> None:
+        self.join(founders)
+        self.roster.report_state()  # a heartbeat has the new founders
+
+
+def _why_not_agreed(answers: dict[str, Any], own: Founder) -> str:
+    for name, one in sorted(answers.items()):
+        if not isinstance(one, Founder):
+            return f"{name} does not answer, or runs an earlier version"
+        if one.why_wait:
+            return one.why_wait if one is own else f"{name} says that {one.why_wait}"
+        if one.members != own.members:
+            return f"{name} knows other members: {', '.join(one.members)}"
+    return ""
+
+
+def _why_not_all(answers: dict[str, Founder], running: dict[str, Any]) -> str:
+    return "" if answers.keys() == running.keys() else "nodes have come or gone meanwhile"
+
+
+def _why_not_new(answers: dict[str, Founder], own: Founder, *, is_command: bool) -> str:
+    for name, one in sorted(answers.items()):
+        if one.ring_digest != own.ring_digest:
+            return f"{name} has other [[nodes]]"
+        if one.why_only_by_command and not is_command:
+            return f"{name} says that {one.why_only_by_command}; `trio-dynomite create` would begin anew"
+    return ""

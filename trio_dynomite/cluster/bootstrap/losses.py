@@ -1,0 +1,86 @@
+"""Only an operator gives data up: whose disks a node must wait for, and the command that ends the wait.
+
+A disk may have writes that a node lacks until the node has read it. A member that runs with **another disk**
+than before does not end that: its former one may only be unmounted. No disk is left to wait for if a member
+keeps no data, or if its settings or a restored backup explain what it has lost.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from math import inf
+
+from attrs import define, field
+
+from trio_dynomite.cluster.liveness.failure_detector import FailureDetector
+from trio_dynomite.cluster.liveness.peer import Peer
+from trio_dynomite.cluster.recovery.sources import Sources
+from trio_dynomite.cluster.roster import Roster
+from trio_dynomite.protocol.calls import AcceptLoss
+from trio_dynomite.protocol.frames import Condition
+
+OR_ACCEPT = "if that data is lost, run `trio-dynomite accept-loss`"
+
+
+@define(eq=False)
+class Losses:
+    """The data that one node waits for, and what was given up."""
+
+    roster: Roster
+    detector: FailureDetector
+    sources: Sources
+    is_accepted: bool = False
+    """The node goes on with what the nodes have that ran at the command. That ends when it has done so."""
+    _absent: set[str] = field(factory=set)
+    """The others."""
+    _accepted_s: float = -inf
+    _has_used_setting: bool = False
+
+    def __attrs_post_init__(self) -> None:
+        self.roster.broadcasts.listen(AcceptLoss, lambda call: self.accept())
+
+    def why_wait(self, names: Iterable[str], unread: Callable[[str], bool]) -> str:
+        """Which of these members have disks that this node must wait for; "" if none has."""
+        roster, names = self.roster, sorted(names)
+        peers = [roster.peers[name] for name in names if name in roster.peers]
+        away = [peer.name for peer in peers if unread(peer.name) and self._may_have_data(peer)]
+        others = [peer.name for peer in peers if peer.reported.flags & Condition.OTHER_DISK]
+        if roster.node.name in names and roster.own.data.is_other_disk:
+            others = sorted([roster.node.name, *others])
+        if away := [name for name in away if self.is_accepted or name not in others]:
+            return f"{', '.join(away)} must answer"
+        if others and not self.is_accepted:
+            return f"{', '.join(others)} must start with the former disk"
+        return ""
+
+    def _may_have_data(self, peer: Peer) -> bool:
+        if self.is_accepted and (peer.name in self._absent or peer.name in self.sources.withheld):
+            return False
+        return self.detector.may_have_data(peer)
+
+    def accept_everywhere(self, done: Callable[[list[str]], None] = lambda names: None) -> None:
+        """The operator's command. `done` gets the names of the running nodes that have lacked data."""
+        own = self.accept()
+        self.roster.broadcasts.send_all(AcceptLoss(), lambda names: done(sorted(filter(None, [own, *names]))))
+
+    def accept_by_setting(self) -> None:
+        """Run that command for a node that cannot go on, if its file says so. That holds once in a run."""
+        if self.roster.settings.accepts_loss and not self._has_used_setting:
+            self._has_used_setting = True
+            self.accept_everywhere()
+
+    def accept(self) -> str:
+        """Give up what no connected node has. Return this node's name if it lacks data."""
+        self.is_accepted, self._accepted_s = True, self.roster.turn.mono_s
+        self._absent = {name for name, peer in self.roster.peers.items() if not peer.is_up}
+        return "" if self._is_whole else self.roster.node.name
+
+    @property
+    def _is_whole(self) -> bool:
+        data = self.roster.own.data
+        return data.is_complete and not data.is_recovering
+
+    def tick(self) -> None:
+        """End an acceptance, or it would cover the next loss. An edit of `[[nodes]]` gets time to use it."""
+        if self._is_whole and self.roster.turn.mono_s > self._accepted_s + self.roster.settings.warm_up_s:
+            self.is_accepted = False
