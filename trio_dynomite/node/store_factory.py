@@ -36,7 +36,7 @@ from trio_dynomite.node.leftovers import (
     uses_files,
 )
 from trio_dynomite.storage import last_run
-from trio_dynomite.storage.files import free_bytes, keep_private
+from trio_dynomite.storage.files import free_bytes, keep_private, make_folder
 from trio_dynomite.storage.folder import EXTERNAL, has_data, has_stray_tables, read_damage, write_damage
 from trio_dynomite.storage.members_file import (
     copy_members,
@@ -104,7 +104,9 @@ def store_maker(settings: Settings, name: str) -> Callable[[Partitioner], Store]
             if not uses_files(settings):
                 remember_members(path, store, log_event)
             elif not store.capabilities.is_remote:
-                store.start = store.start.on_disk(store.write_counter or has_data(path, engine))
+                never_syncs = engine == kinds.ROCKSDB and settings.rocksdb.durability == "none"
+                write_counter = store.write_counter or has_data(path, engine)
+                store.start = store.start.on_disk(write_counter, counts_unsynced=never_syncs)
                 if engine == kinds.MEMORY and not has_data(path, engine):
                     store.start = store.start.without_snapshot(in_file)
         if store.start.lost_files:
@@ -126,7 +128,7 @@ def note_run(settings: Settings, name: str, *, has_stopped: bool, write_counter:
     path, engine, state = folder_of(settings, name), directory_engine(settings), BEHIND
     if engine == EXTERNAL:  # only the note tells another engine that the node has data
         with suppress(OSError):
-            path.mkdir(parents=True, exist_ok=True)
+            make_folder(path)
     if is_cache(settings):  # a full stop now begins another cluster
         drop_stray_members(path)
     elif engine == kinds.MEMORY:  # a node that is killed before its next snapshot must still know of a loss
@@ -238,7 +240,7 @@ def _on_memcached(settings: Settings, partitioner: Partitioner) -> Store:
 
 def _make(path: Path) -> None:
     try:
-        path.mkdir(parents=True, exist_ok=True)
+        make_folder(path)
     except OSError as why:
         raise ConfigError(str(path), (ConfigProblem("storage.path", str(why)),)) from why
 

@@ -3,6 +3,7 @@
 Data is for its owner alone. A node's process has a umask for that, which RocksDB and Redis follow, too.
 """
 
+import errno
 import os
 import stat
 import tempfile
@@ -112,6 +113,12 @@ def read_checked(path: Path) -> bytes:
     return data[4:]
 
 
+def delete_file(path: Path) -> None:
+    """Delete a file, so that no power loss brings it back. Raises OSError."""
+    path.unlink()
+    sync_folder(path.parent)
+
+
 def make_folder(path: Path) -> None:
     """Make a missing directory for its owner alone, so that it outlasts a power loss. Raises OSError."""
     if not path.is_dir():
@@ -168,10 +175,25 @@ def hand_over(paths: Iterable[Path], *models: Path) -> None:
             os.chown(path, owner.st_uid, owner.st_gid, follow_symlinks=False)
 
 
+def sync_file(path: Path) -> None:
+    """Sync a file that was written in place, and its name. Raises OSError."""
+    with path.open("rb") as file:
+        os.fsync(file.fileno())
+    sync_folder(path.parent)
+
+
 def sync_folder(path: Path) -> None:
-    """Sync a directory, so that renamed and deleted files stay so after a power loss."""
-    fd = os.open(path, os.O_RDONLY | os.O_DIRECTORY)
+    """Sync a directory, so that renamed and deleted files stay so after a power loss.
+
+    That is not possible on some file systems, or in a directory that may only be written."""
+    try:
+        fd = os.open(path, os.O_RDONLY | os.O_DIRECTORY)
+    except PermissionError:
+        return
     try:
         os.fsync(fd)
+    except OSError as why:
+        if why.errno != errno.EINVAL:
+            raise
     finally:
         os.close(fd)

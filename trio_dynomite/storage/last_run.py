@@ -7,6 +7,7 @@ storage, so that the next run notices if that has lost data. With snapshots, it 
 
 from __future__ import annotations
 
+import os
 from contextlib import suppress
 from pathlib import Path
 
@@ -16,6 +17,7 @@ from trio_dynomite.storage.start import BEHIND, WRITTEN, LastRun
 LAST_RUN = "last-run"
 _SINCE_DEFAULT_TLS = "since-0.6"
 """An empty file beside the note. Earlier versions could not read a note with more in it."""
+_NEVER_REACHED = 1 << 62
 _BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
 
 
@@ -65,8 +67,8 @@ def update_last_run(folder: Path, engine: str, state: str, place: str, write_cou
         (folder / _SINCE_DEFAULT_TLS).touch()
         write_last_run(folder, engine, state, place, write_counter)
     except OSError:
-        with suppress(OSError):
-            (folder / LAST_RUN).write_bytes(b"")
+        with suppress(OSError), (folder / LAST_RUN).open("wb") as emptied:
+            os.fsync(emptied.fileno())
 
 
 def update_write_counter(folder: Path, write_counter: int) -> None:
@@ -74,3 +76,11 @@ def update_write_counter(folder: Path, write_counter: int) -> None:
     if (last := read_last_run(folder)) is not None and last.write_counter < write_counter:
         with suppress(OSError):
             write_last_run(folder, last.engine, last.state, last.place, write_counter)
+
+
+def note_damage(folder: Path) -> None:
+    """Note a loss before its traces are removed, so that it is still seen if this start fails.
+
+    A note that already says that writes may be missing stays as it is."""
+    if (last := read_last_run(folder)) is not None and last.is_whole(boot_id()):
+        update_write_counter(folder, _NEVER_REACHED)

@@ -34,6 +34,10 @@ class LastRun:
     write_counter: int = field(default=0, kw_only=True)
     """`Store.write_counter` when the note was written; 0 if it is unknown."""
 
+    def is_whole(self, boot: str) -> bool:
+        """Whether the files should have every write, if the machine is in this boot now."""
+        return self.state == COMPLETE or (self.state == WRITTEN and self.boot == boot)
+
 
 @frozen
 class Start:
@@ -51,9 +55,9 @@ class Start:
     has_new_engine: bool = field(default=False, kw_only=True)
     """The node has last run with another engine, so members in this one's storage are older."""
     is_unsaved: bool = field(default=False, kw_only=True)
-    """The node has lost its data only because it had no snapshot yet. No file was damaged."""
+    """The node has lost its data only because it had no snapshot yet, or never syncs. No file was damaged."""
     lost_files: str = ""
-    """What the files in the node's directory have lost; "" if nothing."""
+    """What the files in the node's directory have lost although the settings promise it; "" if nothing."""
     other_data: str = ""
     """Describes data that another engine has left in the node's directory."""
     is_superseded: bool = False
@@ -76,9 +80,11 @@ class Start:
         """Add the directory's note and its copy of the members. The other arguments describe this run."""
         if last is None:
             return self
-        is_whole = last.state == COMPLETE or (last.state == WRITTEN and last.boot == boot)
-        start = self.behind_if(last.engine != engine or not is_whole)
+        start = self.behind_if(last.engine != engine or not last.is_whole(boot))
         is_same_storage = (last.engine, last.place) == (engine, place)
+        if self.lost_files and is_same_storage and last.state == WRITTEN and last.boot != boot:
+            # A power failure tears logs. If it has taken more than it may, `on_disk` finds that.
+            start = evolve(start, has_lost_data=False, lost_files="")
         write_counter = last.write_counter if is_same_storage else start.write_counter
         return evolve(
             start,
@@ -106,10 +112,14 @@ class Start:
         has_lost_data = self.has_lost_data or write_counter < self.write_counter
         return evolve(self, has_lost_data=has_lost_data).behind_if(has_lost_data or has_restarted)
 
-    def on_disk(self, write_counter: int) -> Start:
-        """Add what the files in the node's directory have, unless a loss is known already."""
+    def on_disk(self, write_counter: int, *, counts_unsynced: bool = False) -> Start:
+        """Add what the files in the node's directory have, unless a loss is known already.
+
+        If the counter `counts_unsynced` writes, a power failure is expected to set it back."""
         if write_counter >= self.write_counter or self.has_lost_data:
             return self
+        if counts_unsynced and self.may_lack_writes:
+            return evolve(self, has_lost_data=True, is_unsaved=True)
         return self.without("files are missing, or older than the node's last run")
 
     def without(self, lost_files: str) -> Start:

@@ -6,6 +6,11 @@ database is therefore limited, whatever its size. Only open files need some kilo
 and a whole one would be read for each key.
 """
 
+import fcntl
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+
 from attrs import evolve, frozen
 from rocksdict import (
     AccessType,
@@ -19,6 +24,9 @@ from rocksdict import (
     WriteBufferManager,
 )
 
+from trio_dynomite.storage.last_run import note_damage
+from trio_dynomite.storage.rocksdb.logs import drop_from, first_break, logs_in
+
 ALWAYS, EVERY_SECOND, NEVER = "always", "everysec", "none"
 _COMPRESSIONS = {"none": DBCompressionType.none, "lz4": DBCompressionType.lz4, "zstd": DBCompressionType.zstd}
 BLOCK_BYTES = 8 << 10
@@ -27,8 +35,12 @@ _BUFFER_FILTER = 0.02
 _FLUSHES_A_COMPACTION = 8
 """Each compaction of new tables writes the whole next level again. RocksDB's default is 4."""
 _INFO_LOG_BYTES = 4 << 20
+_FEW_FILES = 20
+"""Without a limit, RocksDB opens every table."""
 _DELETES_WINDOW, _DELETES_TRIGGER = 1024, 512
 """If this many of this many successive keys are deletions, a table is compacted soon. Queues cause that."""
+_WITHOUT_LOGS = Path(__file__).parent
+"""Any directory that exists and has no logs. Nothing is written there."""
 
 
 @frozen(kw_only=True)
@@ -64,14 +76,51 @@ class Opened:
 def open_database(path: str, tuning: Tuning, *, is_read_only: bool = False) -> Opened:
     """Open the RocksDB in the directory `path`, or make it. Raises Exception if that fails.
 
-    By default, RocksDB drops its log from the first damaged record on, and does not say so."""
+    It has all writes up to the first that is missing or damaged, and none after that. If there were later
+    ones, `log_damage` says so, and a read-only database is refused."""
+    folder, damage = Path(path), ""
     access = AccessType.read_only(False) if is_read_only else AccessType.read_write()
-    try:
-        return _open(path, tuning, access, DBRecoveryMode.tolerate_corrupted_tail_records())
+    with _locked(folder, is_read_only=is_read_only):
+        logs = logs_in(folder) if (folder / "CURRENT").exists() else []
+        if logs and (broken := first_break(logs, _sequence_in_tables(path))):
+            damage = f"writes are missing at byte {broken.offset} of {broken.log.name}"
+            if is_read_only:
+                raise OSError(damage)
+            note_damage(folder)
+            drop_from(broken, logs)
+    try:  # the other mode also ends at a wrong checksum, but does not say so
+        opened = _open(path, tuning, access, DBRecoveryMode.tolerate_corrupted_tail_records())
     except Exception as why:
-        if is_read_only or not str(why).startswith("Corruption"):
+        if is_read_only or not (logs and str(why).startswith("Corruption")):
             raise
-        return evolve(_open(path, tuning, access, DBRecoveryMode.point_in_time()), log_damage=str(why))
+        note_damage(folder)
+        opened, damage = _open(path, tuning, access, DBRecoveryMode.point_in_time()), str(why)
+    return evolve(opened, log_damage=damage)
+
+
+@contextmanager
+def _locked(folder: Path, *, is_read_only: bool) -> Iterator[None]:
+    """Hold RocksDB's own lock, since the logs of a running node must not be cut."""
+    if is_read_only or not folder.is_dir():
+        yield
+        return
+    with (folder / "LOCK").open("ab") as lock:
+        try:
+            fcntl.lockf(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except (BlockingIOError, PermissionError):
+            raise OSError(f"another process holds the lock {lock.name}") from None
+        yield
+
+
+def _sequence_in_tables(path: str) -> int:
+    options = Options(raw_mode=True)
+    options.set_wal_dir(str(_WITHOUT_LOGS))
+    options.set_max_open_files(_FEW_FILES)
+    tables = Rdict(path, options, {"default": options}, AccessType.read_only(False))
+    sequence = tables.latest_sequence_number()
+    with suppress(Exception):  # it tries to write
+        tables.close()
+    return sequence
 
 
 def _open(path: str, tuning: Tuning, access: AccessType, recovery: DBRecoveryMode) -> Opened:

@@ -43,7 +43,7 @@ from trio_dynomite.storage.rocksdb.disk import Area, Disk, Range
 from trio_dynomite.storage.rocksdb.fetching import Fetcher, Used
 from trio_dynomite.storage.rocksdb.figures import Syncs, figures
 from trio_dynomite.storage.rocksdb.journal import Journal
-from trio_dynomite.storage.rocksdb.opening import ALWAYS, Tuning, open_database
+from trio_dynomite.storage.rocksdb.opening import ALWAYS, NEVER, Tuning, open_database
 from trio_dynomite.storage.rocksdb.packing import NativePacking, Packing
 from trio_dynomite.storage.rocksdb.records import CACHE_BYTES, HEADS, Book, Slot
 from trio_dynomite.storage.rocksdb.upgrade import upgrade_first, upgrade_second
@@ -376,8 +376,8 @@ class RocksStore(Store):
 
     @property
     def write_counter(self) -> int:
-        """As in `Store`. It covers no write whose sync has failed."""
-        return self._synced_sequence if self.disk.tuning.durability == ALWAYS else self.disk.sequence
+        """As in `Store`. It covers only synced writes, unless the node never syncs."""
+        return self.disk.sequence if self.disk.tuning.durability == NEVER else self._synced_sequence
 
     def sync_each_write(self, *, is_on: bool) -> None:
         """As in `Store`."""
@@ -456,6 +456,8 @@ class RocksStore(Store):
         self._journal.close()
         self._commit()
         self.disk.close()
+        if self.disk.error is None:
+            self._synced_sequence = self.disk.sequence
 
 
 @define(repr=False)
