@@ -351,8 +351,8 @@ class NodeProcess:
         for setting, why_not in checks.items():
             if reason := why_not():
                 raise ConfigError("the configuration", (ConfigProblem(setting, reason),))
+        await start("ticker", self._ticker)  # it stores the signs of lost writes, which the note replaces
         await start("start note", self._note_start)
-        await start("ticker", self._ticker)
         if self.snapshots is not None:
             start_soon("snapshots", self.snapshots.run)
         if self.disk_tasks is not None:
