@@ -185,7 +185,7 @@ def _write(path: Path, source: Path, seeds: list[tuple[str, int]], node: dict[st
 
     from trio_dynomite.config.text import read_text
     from trio_dynomite.membership.seeds import joined
-    from trio_dynomite.storage.files import hand_over
+    from trio_dynomite.storage.files import hand_over, sync_file
 
     document = tomlkit.parse(read_text(source)).unwrap()
     document.setdefault("cluster", {})["seeds"] = [joined(*seed) for seed in seeds]
@@ -204,6 +204,7 @@ def _write(path: Path, source: Path, seeds: list[tuple[str, int]], node: dict[st
             return
         with open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w", encoding="utf-8") as file:
             file.write(tomlkit.dumps(document))
+        sync_file(path)
         hand_over([path], source)
     except (OSError, ValueError) as why:
         raise RefusedError(f"{path} cannot be written: {why}") from None

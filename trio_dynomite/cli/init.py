@@ -18,7 +18,7 @@ from trio_dynomite.cli._ports import FIRST_PORT, free_base
 from trio_dynomite.cli._presets import COPIES, Setup
 from trio_dynomite.cli._program import suggested
 from trio_dynomite.cli._running import CODES, DONE, FAILED, MISUSE, WIDTH, RefusedError
-from trio_dynomite.storage.files import hand_over
+from trio_dynomite.storage.files import hand_over, sync_file
 
 SUMMARY = "write a cluster.toml: a database, or --for a cache or a queue"
 
@@ -171,6 +171,7 @@ def _write_full(options: Namespace, nodes: int, port: int) -> tuple[dict[str, ob
     _keep_or_make(admin_token)
     with path.open("x", encoding="utf-8") as file:
         file.write(_full_text(port, nodes, start, secret.name, has_tls=options.tls))
+    sync_file(path)
     first = [f"  {suggested(written, 'certs', what)}\n" for what in ("init", "node")]
     kept = "" if is_new else "was there before, and stays. It "
     return {"secret": str(secret), "is_new_secret": is_new}, (
@@ -207,6 +208,7 @@ def _write_preset(options: Namespace, nodes: int, port: int) -> tuple[dict[str, 
     kept = [file for file in files if not _keep_or_make(file)]
     with path.open("x", encoding="utf-8") as file:
         file.write(_presets.text(setup))
+    sync_file(path)
     is_remote = _is_remote(setup.hosts)
     ca = _write_ca(path) if setup.hosts and not setup.has_tls else None
     machines = nodes if is_remote else 1
@@ -250,6 +252,7 @@ def _write_ca(path: Path) -> Path:
         file = path.with_name(f"{path.stem}-{CA_FOR_CLIENTS}")
     file.write_text(text, encoding="ascii")
     file.chmod(0o644)
+    sync_file(file)
     hand_over([file], path.parent)
     return file
 
@@ -271,6 +274,7 @@ def _keep_or_make(path: Path) -> bool:
         return False
     with open(fd, "w", encoding="ascii") as file:
         file.write(secrets.token_hex(_SECRET_BYTES) + "\n")
+    sync_file(path)
     hand_over([path], path.parent)
     return True
 

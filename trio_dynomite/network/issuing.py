@@ -30,7 +30,7 @@ from trio_dynomite.logs import get_logger
 from trio_dynomite.model import PROXY
 from trio_dynomite.network import authority
 from trio_dynomite.network.certificates import Certificates, Contexts, InFiles, contexts_of
-from trio_dynomite.storage.files import write_whole
+from trio_dynomite.storage.files import make_folder, write_whole
 
 if TYPE_CHECKING:
     from trio_dynomite.config import Settings
@@ -196,7 +196,7 @@ class Issued:
         if self.path is None or kept == self._written:
             return ""
         try:
-            self.path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+            make_folder(self.path.parent)
             write_whole(self.path, [msgspec.msgpack.encode(kept)])
         except OSError as error:
             return f"{self.path} cannot be written: {error.strerror}"

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from trio_dynomite.errors import ConfigError, ConfigProblem
 from trio_dynomite.membership.stored import is_beside_disks
-from trio_dynomite.storage.files import read_checked, write_checked
+from trio_dynomite.storage.files import delete_file, read_checked, write_checked
 from trio_dynomite.storage.folder import has_any_data
 from trio_dynomite.storage.store import Store
 
@@ -57,7 +57,7 @@ def _drop_remembered(folder: Path) -> None:
     """Delete what `remember_members` has kept."""
     if is_beside_disks(last_members(folder)):
         with suppress(OSError):
-            (folder / MEMBERS).unlink()
+            delete_file(folder / MEMBERS)
 
 
 def _report(store: Store, log: Callable[..., None], reason: str) -> None:
@@ -98,11 +98,11 @@ def _keep_members(path: Path, failed: Callable[[str], None], members: bytes) -> 
     except OSError as why:
         failed(str(why))
         with suppress(OSError):  # the next snapshot has newer members than this file
-            path.unlink()
+            delete_file(path)
 
 
 def drop_stray_members(folder: Path) -> None:
     """Delete the file, unless the directory has data that it may belong to."""
     with suppress(OSError):
         if not has_any_data(folder):
-            (folder / MEMBERS).unlink()
+            delete_file(folder / MEMBERS)

@@ -26,7 +26,7 @@ from attrs import define, evolve
 from trio_dynomite.errors import ConfigError, ConfigProblem, ForeignSnapshotError, SnapshotError
 from trio_dynomite.storage import snapshot
 from trio_dynomite.storage.contract import SLOTS
-from trio_dynomite.storage.files import WholeFile, free_bytes
+from trio_dynomite.storage.files import WholeFile, free_bytes, make_folder
 from trio_dynomite.storage.folder import SNAPSHOT
 from trio_dynomite.storage.members_file import keep_members_in
 from trio_dynomite.storage.saving import Saver
@@ -103,7 +103,7 @@ class Snapshotter(Saver):
 
     async def make(self, time_ms: int) -> dict[str, Any]:
         """Write the file, slice by slice."""
-        self.folder.mkdir(parents=True, exist_ok=True)
+        make_folder(self.folder)
         until_s = trio.current_time() + _CATCH_UP_S
 
         def must_wait() -> bool:

@@ -23,6 +23,7 @@ from trio_dynomite.cli.migration.server import Server, is_error
 from trio_dynomite.client.options import Options
 from trio_dynomite.commands.dump.export import Ask, Export, Format
 from trio_dynomite.errors import ConfigError, MigrationError
+from trio_dynomite.storage.files import sync_folder
 from trio_dynomite.wording import counted, hide_logins
 
 
@@ -102,6 +103,7 @@ async def _write(export: Export, cluster: Options, path: Path, began_s: float) -
             file.flush()
             os.fsync(file.fileno())
             Path(file.name).replace(path)  # noqa: ASYNC240 - nothing else is left to run
+            sync_folder(path.parent)
             indexes = [] if is_error(names) else sorted([one.decode(errors="replace") for one in names])
             nursery.cancel_scope.cancel()
     return indexes

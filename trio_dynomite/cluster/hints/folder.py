@@ -2,11 +2,12 @@
 
 import os
 from collections.abc import Iterable
+from contextlib import suppress
 from pathlib import Path
 
 from attrs import define
 
-from trio_dynomite.storage.files import write_whole
+from trio_dynomite.storage.files import make_folder, sync_file, write_whole
 
 
 @define(eq=False)
@@ -30,7 +31,7 @@ class DiskFolder:
         """Append to a file; make it if it is absent."""
         if name != self._name:
             self.release()
-            self.path.mkdir(parents=True, exist_ok=True)
+            make_folder(self.path)
             self._fd = os.open(self.path / name, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC, 0o600)
             self._name = name
         written = os.write(self._fd, data)
@@ -39,19 +40,13 @@ class DiskFolder:
 
     def write(self, name: str, parts: Iterable[bytes]) -> int:
         """Write a file from these parts, atomically and synced. Return its size."""
-        self.path.mkdir(parents=True, exist_ok=True)
+        make_folder(self.path)
         return write_whole(self.path / name, parts)
 
     def sync(self, name: str) -> None:
         """Sync a file to disk."""
-        try:
-            fd = os.open(self.path / name, os.O_RDONLY | os.O_CLOEXEC)
-        except FileNotFoundError:
-            return  # everything was delivered meanwhile
-        try:
-            os.fsync(fd)
-        finally:
-            os.close(fd)
+        with suppress(FileNotFoundError):  # everything was delivered meanwhile
+            sync_file(self.path / name)
 
     def delete(self, name: str) -> None:
         """Delete a file, if it exists."""

@@ -15,7 +15,6 @@ from __future__ import annotations
 
 import errno
 import math
-import os
 import shutil
 import tempfile
 import time
@@ -40,7 +39,7 @@ from trio_dynomite.storage.backup_names import (
     write_keys,
 )
 from trio_dynomite.storage.contract import SLOTS
-from trio_dynomite.storage.files import sync_folder
+from trio_dynomite.storage.files import make_folder, sync_file, sync_folder
 from trio_dynomite.storage.last_run import write_last_run
 from trio_dynomite.storage.rocksdb.disk import Disk
 from trio_dynomite.storage.rocksdb.opening import Tuning, open_database
@@ -134,7 +133,7 @@ class Series(Saver):
 
     def next_path(self, time_ms: int) -> Path:
         """Return the path of a new backup, and remove what is left of interrupted ones."""
-        self.folder.mkdir(parents=True, exist_ok=True)
+        make_folder(self.folder)
         _remove(*self.folder.glob(f"*Z{_UNFINISHED}"))
         return next_backup(self.folder, time_ms)
 
@@ -220,5 +219,4 @@ def _move(source: Path, target: Path) -> None:
 
 def _copy(source: str, target: str) -> None:
     shutil.copy2(source, target)
-    with open(target, "rb") as copied:
-        os.fsync(copied.fileno())
+    sync_file(Path(target))

@@ -12,6 +12,7 @@ from pathlib import Path
 from attrs import define, field
 
 from trio_dynomite.errors import DynomiteError
+from trio_dynomite.storage.files import make_folder
 from trio_dynomite.storage.servers.programs import SOCKET
 
 SOCKET_PATH_MAX = 107
@@ -34,7 +35,7 @@ class ServerFolder:
         """Lock the directory for this node. Raises DynomiteError if another node has it, or it cannot be
         used."""
         try:
-            self.path.mkdir(mode=_MODE, parents=True, exist_ok=True)
+            make_folder(self.path)
             self.path.chmod(_MODE)
             self._fd = os.open(self.path, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
             self._owner = self._locked("owner.lock")
