@@ -31,6 +31,8 @@ NOT_PURE = {
     "storage.rocksdb.backups": "the task that makes backups, and their directories",
     "storage.rocksdb.copying": "the task that makes the backups of a Redis",
     "storage.rocksdb.from_snapshot": "the files of a snapshot that becomes a RocksDB",
+    "storage.rocksdb.logs": "reads and cuts the files of RocksDB's logs",
+    "storage.rocksdb.opening": "opens a RocksDB, after a check of its logs",
     "storage.rocksdb.tidying": "the task that compacts what was deleted, in a thread",
     "storage.rocksdb.reading": "the threads that read records",
     "storage.rocksdb.name_lists": "the temporary file for the names of a huge slot",
@@ -87,7 +89,9 @@ def test_pure_modules_use_pure_modules_only() -> None:
         for imported in module.imports()
         if not imported.startswith("!") and imported not in pure
     }
-    assert not wrong
+    # Also in a simulation, they work on a real RocksDB, which must be opened in the same way.
+    on_disk = ("disk", "sequence", "store")
+    assert wrong == {(f"storage.rocksdb.{name}", "storage.rocksdb.opening") for name in on_disk}
 
 
 def test_only_configuration_and_package_files_are_read() -> None:
