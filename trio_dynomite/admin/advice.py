@@ -8,6 +8,7 @@ from typing import Any
 from attrs import astuple, evolve, frozen
 
 from trio_dynomite.admin import words
+from trio_dynomite.cluster.bootstrap.creation import FORBIDDEN, INCOMPLETE
 from trio_dynomite.config.kinds import MEMORY, REDIS, ROCKSDB, SERVED
 from trio_dynomite.server.report.troubles import Trouble
 from trio_dynomite.topology.homes import UNCHOSEN
@@ -603,6 +604,15 @@ _DISCARDED_FAR = evolve(
     advice="Give such keys a home datacenter:",
     command=("home", "{datacenter}", "--prefix={raw_reason}"),
 )
+_UNCREATED = {
+    FORBIDDEN: evolve(
+        ADVICE["data_missing"], advice="Only if there is no data to keep:", command=("create",)
+    ),
+    INCOMPLETE: evolve(
+        ADVICE["data_missing"], text="{name} waits for the other nodes", advice="", command=""
+    ),
+}
+"""For a node that has met no cluster, by how its reason begins."""
 
 
 def advice_for(
@@ -622,6 +632,8 @@ def advice_for(
     texts = _DISCARDED_FAR if trouble.kind == "writes_discarded" and trouble.reason else ADVICE[trouble.kind]
     if trouble.kind == "disk_nearly_full" and engine == MEMORY:
         texts = _SNAPSHOT_ROOM
+    if trouble.kind == "data_missing":
+        texts = next((one for start, one in _UNCREATED.items() if trouble.reason.startswith(start)), texts)
     advice = Advice(*[_filled(part, facts) for part in astuple(texts)])
     if trouble.kind in ("disk_full", "disk_nearly_full"):
         more = [_ON_DISK.get(one or "") for one in (engine, platform)]

@@ -14,6 +14,7 @@ from trio_dynomite.admin.draining import left_behind
 from trio_dynomite.admin.endpoint import Field, post
 from trio_dynomite.admin.replies import RefusedError, json_reply
 from trio_dynomite.admin.states import STATES, enter, refuse_if_starting
+from trio_dynomite.cluster.bootstrap.creation import EXISTS
 from trio_dynomite.model import Level, NodeState
 from trio_dynomite.server.answers.cluster.members import forget as cluster_forget
 from trio_dynomite.server.answers.cluster.repair import repair as cluster_repair
@@ -135,9 +136,10 @@ async def create(site: Site, request: Request) -> Response:
         return json_reply({"created": False})
     if (known := len(coordinator.own.ring.nodes)) < least:
         raise RefusedError(409, f"only {known} of {least} nodes have met")
-    if refusal := await _outcome(site, coordinator.cluster.creation.create):
+    refusal = await _outcome(site, coordinator.cluster.creation.create)
+    if refusal and not refusal.startswith(EXISTS):
         raise RefusedError(409, refusal)
-    return json_reply({"created": True})
+    return json_reply({"created": not refusal})
 
 
 async def accept_loss(site: Site, request: Request) -> Response:

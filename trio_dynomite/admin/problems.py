@@ -43,8 +43,7 @@ _OF_HOMES = frozenset({"homes_unchosen", "home_unknown", "home_move_stuck", "hom
 _OF_BACKUPS = frozenset({"destination_missing", "restore_unfinished"})
 _SHARED = _OF_HOMES.union(
     _OF_BACKUPS,
-    {"rings_differ", "peers_behind", "slots_moving", "move_stuck", "nodes_refuse", "seeds_unmet"},
-    {"node_busy"},
+    {"rings_differ", "peers_behind", "slots_moving", "move_stuck", "nodes_refuse", "node_busy"},
 )
 """Several nodes report the same problem: the worst is shown."""
 _DEPARTURES = frozenset({"nodes_leaving", "nodes_left"})
@@ -375,7 +374,7 @@ def _not_serving(document: Document, troubles: Mapping[str, Sequence[Trouble]]) 
     for node in document["nodes"]:
         name, state, since = node["name"], node["state"], node["since"]
         is_explained = node["clock_is_off"] or any(
-            one.kind in ("data_missing", "seeds_silent") for one in troubles.get(name, ())
+            one.kind == "data_missing" for one in troubles.get(name, ())
         )
         if node["liveness"] != "up" or is_explained:
             continue

@@ -25,6 +25,13 @@ from trio_dynomite.membership.ring import as_owner
 from trio_dynomite.membership.seeds import joined
 from trio_dynomite.protocol.calls import AskFounder, Founder
 
+EXISTS = "the cluster exists"
+"""How the refusal begins if a node has data."""
+FORBIDDEN, INCOMPLETE = (
+    "it has no data, but",
+    "it has no data, and a new cluster needs all its nodes and seeds",
+)
+"""How an obstacle begins."""
 _ASK_S = 0.1
 _NO_OWNER = (
     "all nodes only join: if none has kept its data, delete `joins` or `replaces` from the file of one"
@@ -127,11 +134,16 @@ class Creation:
         waits, forbids = self._why_wait(), self._why_not_by_itself()
         if forbids:
             return (
-                f"it has no data, but {forbids}{waits and f', and {waits}'}. Mount the data, or start the"
+                f"{FORBIDDEN} {forbids}{waits and f', and {waits}'}. Mount the data, or start the"
                 " nodes that have it. To begin an empty cluster, run `trio-dynomite create`"
             )
         reason = waits or self._refusal or f"{self._first} has not created it yet"
-        return f"it has no data, and a new cluster needs all its nodes and seeds: {reason}"
+        return f"{INCOMPLETE}: {reason}"
+
+    @property
+    def needs_operator(self) -> bool:
+        """Whether somebody must start a node or run a command to end the `obstacle`."""
+        return not self._is_cache and bool(self._absent() or self._why_not_by_itself())
 
     # Creating
 
@@ -174,7 +186,7 @@ class Creation:
         if with_data := sorted([name for name, one in answers.items() if not one.is_empty]):
             if not (self.identity.founders or self._absent() or is_command):
                 self._found(frozenset([one.data for one in answers.values() if one.has_ring]))
-            return f"the cluster exists: {', '.join(with_data)} has data"
+            return f"{EXISTS}: {', '.join(with_data)} has data"
         if reason := _why_not_new(answers, own, is_command=is_command):
             return reason
         if not any([as_owner(one).tokens for one in self.members.table.known.values()]):

@@ -28,6 +28,8 @@ from trio_dynomite.model import NodeState
 
 _LOG_S = 2.0
 """Between two log lines about progress."""
+_EXPLAIN_S = 3.0
+"""Nodes that are started together have met after this time."""
 
 
 @define(eq=False)
@@ -51,6 +53,7 @@ class InitialSync:
     """Stores the data's ring."""
     waits_for: str = ""
     """Why it cannot end, if only an operator or a returning node can change that."""
+    _explained: str = ""
     _began_s: float = 0.0
     _logged_s: float = 0.0
 
@@ -84,11 +87,21 @@ class InitialSync:
             return
         if self.losses.is_accepted and not self.members.table.does_any_serve:
             self.members.discovery.introduce("an operator has accepted the loss")
+        if not self._is_time:
+            self._explain_creation()
         if self.members.table.is_introduced:
             self._log_progress()
             self._try_to_finish()
         elif self._is_time:
             self._wait(self.creation.obstacle or f"no member that serves has answered; {OR_ACCEPT}")
+
+    def _explain_creation(self) -> None:
+        """Say early why there is no cluster: whoever has started the node is probably watching."""
+        if self.roster.turn.mono_s - self._began_s > _EXPLAIN_S:
+            obstacle = self.creation.obstacle
+            if obstacle != self._explained and (not obstacle or self.creation.needs_operator):
+                self._explained = obstacle
+                self._wait(obstacle)
 
     @property
     def _is_time(self) -> bool:

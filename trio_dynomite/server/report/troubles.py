@@ -305,7 +305,7 @@ def _of_moves(coordinator: Coordinator) -> Iterator[Trouble]:
         yield Trouble("slots_moving", reason=reason, figure=bool(awaited))
     elif others := ", ".join(moves.from_file.with_other_list):
         yield Trouble("slots_moving", reason=f"the move waits for {others} to read the same [[nodes]]")
-    elif moves.from_file.is_wanted and not moves.from_file.obstacle:
+    elif moves.from_file.is_wanted and not moves.from_file.obstacle and coordinator.roster.has_served:
         yield Trouble("slots_moving", reason="its file asks for a move of slots, which has yet to begin")
     if moves.obstacle and not moves.from_file.obstacle:
         yield Trouble("move_stuck", reason=moves.obstacle)
