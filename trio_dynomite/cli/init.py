@@ -120,6 +120,8 @@ def _host(text: str) -> str:
 
 def run(options: Namespace) -> int:
     """Run the command, and return the exit code."""
+    from trio_dynomite.node.record import record_of
+
     if (options.hosts or options.backup_to) and options.full:
         option = "--hosts" if options.hosts else "--backup-to"
         raise RefusedError(f"{option} does not go with --full, which describes this machine.", MISUSE)
@@ -146,6 +148,7 @@ def run(options: Namespace) -> int:
         "start": suggested(Namespace(file=options.file)),
     }
     try:
+        record_of(path).unlink(missing_ok=True)  # that of a deleted file
         more, said = (_write_full if options.full else _write_preset)(options, nodes, port)
         hand_over([path], path.parent)
     except OSError as error:

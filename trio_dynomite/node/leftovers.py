@@ -88,7 +88,10 @@ def check_leftovers(settings: Settings, name: str) -> Leftovers:
     """Like `leftovers_of`. Raises ConfigError if the node is alone, and would not read its only data."""
     files = leftovers_of(settings, name)
     if files.need_replica and len(settings.nodes) == 1 and settings.cluster.seeds is None:
-        problem = f"{files.text}: change the setting back, or move the directory away to start empty"
+        problem = (
+            f"{files.text}: change the setting back. To start empty, move the directory away, start the node,"
+            " and run `trio-dynomite create`"
+        )
         raise ConfigError(str(Path(settings.storage.path, name)), (ConfigProblem(files.setting, problem),))
     return files
 
@@ -104,5 +107,5 @@ def problem_of_all(settings: Settings) -> ConfigProblem | None:
         found[0].setting,
         f"{found[0].text}, and no node of this file has data that the others can copy. To keep the data,"
         " change the setting back, and then change one rack at a time (docs/storage.md). To start empty"
-        " beside it, add --set storage.path=data-new",
+        " beside it, add --set storage.path=data-new --set cluster.name=new",
     )

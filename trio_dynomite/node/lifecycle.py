@@ -19,6 +19,7 @@ from trio_dynomite.node.process import NodeProcess, certificates_if_needed
 from trio_dynomite.node.services import FirstStart, unless_set
 
 if TYPE_CHECKING:
+    from trio_dynomite.node.record import Record
     from trio_dynomite.node.reload import Reload
     from trio_dynomite.storage.servers.managed import ManagedServer
 
@@ -36,6 +37,7 @@ async def run(
     stop: trio.Event | None = None,
     task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED,
     reload: Reload | None = None,
+    record: Record | None = None,
     asks_for_share: bool = False,
 ) -> None:
     """Run node `name` of `settings` until `stop` is set (an orderly end) or it is cancelled.
@@ -46,7 +48,7 @@ async def run(
 
     def begin(managed: ManagedServer | None = None) -> NodeProcess:
         nonlocal asks_for_share
-        node = NodeProcess(settings, name, managed, certificates)
+        node = NodeProcess(settings, name, managed, certificates, record)
         node.coordinator.moves.must_ask, asks_for_share = asks_for_share, False
         if reload is not None:
             reload.begin(node)

@@ -40,6 +40,7 @@ from trio_dynomite.errors import (
     UnsentError,
 )
 from trio_dynomite.logs import get_logger
+from trio_dynomite.membership.seeds import DnsSeeds, HttpSeeds
 from trio_dynomite.model import NodeState
 from trio_dynomite.network.calling import Caller
 from trio_dynomite.network.certificates import Certificates, InFiles
@@ -56,6 +57,7 @@ from trio_dynomite.node.events import log_event
 from trio_dynomite.node.leftovers import uses_files
 from trio_dynomite.node.listeners import Listeners
 from trio_dynomite.node.raw import RawNode, assemble
+from trio_dynomite.node.record import Record
 from trio_dynomite.node.services import Services, unless_set
 from trio_dynomite.node.sockets import make_hub
 from trio_dynomite.server.listener import endpoint
@@ -96,6 +98,8 @@ class NodeProcess:
     """The node's own storage server, if it has one. It outlives a session with it."""
     certificates: Certificates | None = None
     """Where TLS is used; made here unless they are given."""
+    record: Record | None = None
+    """Beside the configuration, if that is a file."""
     raw: RawNode = field(init=False)
     coordinator: Coordinator = field(init=False)
     hub: Hub = field(init=False)
@@ -168,6 +172,9 @@ class NodeProcess:
         self._make_connections()
         raw.on_state, coordinator.cluster.recognition.on_taken = self._on_state, self._on_taken
         coordinator.moves.on_map = self._on_map
+        coordinator.cluster.creation.why_only_by_command = self._why_only_by_command
+        if self.record is not None:
+            coordinator.cluster.creation.on_identified = self.record.keep
         self._make_gossip()
         observer = Observer(self.server, self._turn, _platform(self.name))
         server.cpu_s, server.statistics.startup_bytes = time.process_time, startup_bytes
@@ -264,6 +271,11 @@ class NodeProcess:
             self.coordinator.store.health.on_unreadable(error)
 
     # Callbacks
+
+    def _why_only_by_command(self) -> str:
+        if isinstance(self.settings.cluster.seeds, DnsSeeds | HttpSeeds):
+            return "seeds from DNS or HTTP may leave out the nodes of a cluster"
+        return "" if self.record is None else self.record.objection()
 
     def _on_state(self, state: NodeState) -> None:
         if state is NodeState.NORMAL:

@@ -144,6 +144,7 @@ def run_one(settings: Settings, options: argparse.Namespace, successor: tuple[st
     from trio_dynomite import descriptors, logs, streams
     from trio_dynomite.cli.launch import foreground
     from trio_dynomite.node import lifecycle
+    from trio_dynomite.node.record import Record, record_of
     from trio_dynomite.node.reload import Reload
 
     streams.use_background()
@@ -157,13 +158,14 @@ def run_one(settings: Settings, options: argparse.Namespace, successor: tuple[st
         )
     file = ConfigFile(options.file, os.environ, options.set, options.port, successor)
     reload = Reload(options.node, own, file.load, file)
+    record = Record(record_of(options.file), settings.cluster.name)
 
     # With this node's engine as the default, it would misjudge which other nodes keep their data.
     shared = evolve(settings, limits=own.limits, rocksdb=own.rocksdb, tls=own.tls)
 
     async def serve() -> int:
         return await foreground.run(
-            partial(lifecycle.run, reload=reload, asks_for_share=options.ask_for_share),
+            partial(lifecycle.run, reload=reload, record=record, asks_for_share=options.ask_for_share),
             shared,
             options.node,
             ready_fd=options.ready_fd,

@@ -1,0 +1,93 @@
+"""The record beside a configuration, such as `cluster.id`, which shows that its cluster has been created.
+
+It is apart from the data, so that nodes whose disks are not mounted do not create the cluster again. It has a
+line for each `cluster.name` that was started from the file: the cluster's id, and that name.
+"""
+
+import errno
+import os
+import re
+import tempfile
+from pathlib import Path
+
+from attrs import frozen
+
+from trio_dynomite.logs import get_logger
+from trio_dynomite.storage.files import sync_folder
+
+_LINE = re.compile(r"([0-9a-f]{16}) (.+)")
+_READ_ONLY = (errno.EROFS, errno.EACCES)
+
+log = get_logger()
+
+
+def record_of(file: str | Path) -> Path:
+    """Return the path of the record that belongs to a configuration."""
+    path = Path(file).absolute()
+    return path.with_name(f"{path.name.removesuffix('.toml')}.id")
+
+
+@frozen
+class Record:
+    """One cluster's line in a record. The nodes of a machine share it."""
+
+    path: Path
+    name: str
+    """Of the cluster."""
+
+    def objection(self) -> str:
+        """Why this machine cannot tell that there was no such cluster before; "" if it can."""
+        try:
+            if self.name in self._read():
+                return f"{self.path} shows that a cluster exists (deleting it begins an empty one)"
+        except (OSError, ValueError) as error:
+            return f"{self.path} may show that a cluster exists, and cannot be read ({_why(error)})"
+        try:
+            with tempfile.TemporaryFile(dir=self.path.parent, buffering=0) as trial:
+                trial.write(b"\n")
+        except OSError as error:
+            return f"{self.path} cannot be written ({_why(error)}), so a cluster may exist without it"
+        return ""
+
+    def keep(self, cluster: int) -> None:
+        """Record the cluster's id durably. A failure is only logged."""
+        try:
+            ids = self._read()
+            if ids.get(self.name) != f"{cluster:016x}":
+                self._write(ids | {self.name: f"{cluster:016x}"})
+        except (OSError, ValueError) as error:
+            facts = {"path": str(self.path), "reason": _why(error)}
+            if isinstance(error, OSError) and error.errno in _READ_ONLY:  # then `objection` protects the data
+                log.info("the cluster is not recorded", **facts)
+            else:
+                todo = "make room, or delete the file if it is damaged; the node's next start writes it"
+                log.warning("the cluster is not recorded", **facts, todo=todo)
+
+    def _read(self) -> dict[str, str]:
+        """Return the ids by the names of their clusters. Raises OSError, or ValueError if it is damaged."""
+        try:
+            text = self.path.read_text(encoding="utf-8")
+        except FileNotFoundError:
+            return {}
+        lines = [_LINE.fullmatch(line) for line in text.strip("\n").split("\n")]
+        if not all(lines):
+            raise ValueError("it is damaged")
+        return {line[2]: line[1] for line in lines if line}
+
+    def _write(self, ids: dict[str, str]) -> None:
+        # Unlike with `write_whole`, several processes may write at once.
+        fd, draft = tempfile.mkstemp(dir=self.path.parent, prefix=f".{self.path.name}.")
+        try:
+            with open(fd, "w", encoding="utf-8") as file:
+                file.writelines([f"{cluster} {name}\n" for name, cluster in ids.items()])
+                file.flush()
+                os.fchmod(fd, 0o644)  # no secret, and another user may start the nodes next time
+                os.fsync(fd)
+            Path(draft).replace(self.path)
+        finally:
+            Path(draft).unlink(missing_ok=True)
+        sync_folder(self.path.parent)
+
+
+def _why(error: Exception) -> str:
+    return (error.strerror or str(error)) if isinstance(error, OSError) else "it is damaged"
