@@ -46,7 +46,8 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 def _is_tool(arguments: Sequence[str]) -> bool:
     """Whether a command of `cli` was typed, to which signals do what they do to any tool."""
-    return bool(arguments) and os.path.isfile(os.path.join(_HERE, "cli", f"{arguments[0]}.py"))
+    module = arguments[0].replace("-", "_") if arguments else ""
+    return os.path.isfile(os.path.join(_HERE, "cli", f"{module}.py"))
 
 
 def _elsewhere(missing: str) -> str:

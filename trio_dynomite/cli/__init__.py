@@ -1,4 +1,4 @@
-"""The commands of the command line, a module each, named as it is typed.
+"""The commands of the command line, a module each, named as it is typed, but with `_` for `-`.
 
 A module has `SUMMARY`, a line for the list of commands; `add_arguments(parser)`; and `run(options)`, which
 returns the exit code. Modules whose names begin with an underscore are what several commands share. A module
@@ -26,10 +26,10 @@ class Command(Protocol):
 def names() -> list[str]:
     """The names of all commands."""
     modules = [module.name for module in iter_modules(__path__) if not module.ispkg]
-    return sorted(name for name in modules if not name.startswith("_"))
+    return sorted(name.replace("_", "-") for name in modules if not name.startswith("_"))
 
 
 def command(name: str) -> Command:
     """The command that is typed as `name`."""
-    module: Command = import_module(f"{__name__}.{name}")
+    module: Command = import_module(f"{__name__}.{name.replace('-', '_')}")
     return module
