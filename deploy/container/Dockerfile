@@ -1,6 +1,7 @@
 # One node in a container. From the top of the repository:
 #   docker build -f deploy/container/Dockerfile -t trio-dynomite .
-#   docker run --name db -p 8102:8102 -p 127.0.0.1:22222:22222 -v data:/data -e REDIS_PASSWORD=secret trio-dynomite
+#   docker run --name db -p 8102:8102 -p 127.0.0.1:22222:22222 -e REDIS_PASSWORD=secret \
+#       -v data:/data -v config:/etc/trio-dynomite trio-dynomite
 # Clients need TLS. This prints their CA:
 #   docker exec db trio-dynomite certs ca /etc/trio-dynomite/cluster.toml
 ARG PYTHON=3.13
@@ -17,8 +18,10 @@ RUN python -m venv /opt/trio-dynomite \
     && TRIO_DYNOMITE_NATIVE=1 /opt/trio-dynomite/bin/pip install --no-cache-dir ".[${EXTRAS}]"
 
 FROM python:${PYTHON}-slim
+# The node writes cluster.id beside its configuration. The sticky bit keeps it from replacing that.
 RUN useradd --system --uid 10001 --user-group --no-create-home trio-dynomite \
-    && install --directory --mode=700 --owner=10001 --group=10001 /data
+    && install --directory --mode=700 --owner=10001 --group=10001 /data \
+    && install --directory --mode=1775 --group=10001 /etc/trio-dynomite
 COPY --from=build /opt/trio-dynomite /opt/trio-dynomite
 COPY deploy/container/cluster.toml /etc/trio-dynomite/cluster.toml
 ENV PATH=/opt/trio-dynomite/bin:$PATH

@@ -28,24 +28,37 @@ services:
     <<: *image
     entrypoint: [sh, -c, "test -s cluster.secret || (umask 077; head -c 32 /dev/urandom | base64 > cluster.secret)"]
     network_mode: none
-    volumes: ["secret:/data"]
+    volumes: ["secret:/data", "config:/etc/trio-dynomite"] # else the nodes would race to fill the second one
   node1:
     <<: *node
     command: [/etc/trio-dynomite/racks.toml, --node, node1]
     ports: ["127.0.0.1:8102:8102", "127.0.0.1:18102:18102", "127.0.0.1:22222:22222"]
-    volumes: ["./racks.toml:/etc/trio-dynomite/racks.toml:ro", "secret:/run/peers:ro", "node1:/data"]
+    volumes:
+      - config:/etc/trio-dynomite
+      - ./racks.toml:/etc/trio-dynomite/racks.toml:ro
+      - secret:/run/peers:ro
+      - node1:/data
   node2:
     <<: *node
     command: [/etc/trio-dynomite/racks.toml, --node, node2]
     ports: ["127.0.0.1:8202:8202", "127.0.0.1:18202:18202", "127.0.0.1:22322:22222"]
-    volumes: ["./racks.toml:/etc/trio-dynomite/racks.toml:ro", "secret:/run/peers:ro", "node2:/data"]
+    volumes:
+      - config:/etc/trio-dynomite
+      - ./racks.toml:/etc/trio-dynomite/racks.toml:ro
+      - secret:/run/peers:ro
+      - node2:/data
   node3:
     <<: *node
     command: [/etc/trio-dynomite/racks.toml, --node, node3]
     ports: ["127.0.0.1:8302:8302", "127.0.0.1:18302:18302", "127.0.0.1:22422:22222"]
-    volumes: ["./racks.toml:/etc/trio-dynomite/racks.toml:ro", "secret:/run/peers:ro", "node3:/data"]
+    volumes:
+      - config:/etc/trio-dynomite
+      - ./racks.toml:/etc/trio-dynomite/racks.toml:ro
+      - secret:/run/peers:ro
+      - node3:/data
 
 volumes:
+  config: # for racks.id, with which nodes that lack their data wait for it
   secret:
   node1:
   node2:

@@ -3,6 +3,10 @@ racks: 3
 # They share the copy of their rack: 1, 2, 4, 8 or 16. Before you change it or `racks`, read docs/containers.md.
 nodesPerRack: 1
 
+# At the installation, a Job creates the cluster if every pod is empty. For `helm template` and Argo CD, each
+# rendering is an installation, so set this to false once the cluster exists.
+createCluster: true
+
 image:
   repository: trio-dynomite
   tag: "" # left out: the chart's appVersion

@@ -14,6 +14,7 @@ import yaml
 from tests import released
 from tests.needs import need
 from tests.unit.deploy.test_files import TOP, is_durable
+from trio_dynomite.cli import _parsers
 from trio_dynomite.config import Settings, load
 from trio_dynomite.membership.seeds import DnsSeeds
 from trio_dynomite.network.issuing import of_secret
@@ -23,9 +24,9 @@ pytestmark = [pytest.mark.slow, pytest.mark.thorough]
 CHART = TOP / "deploy" / "helm" / "trio-dynomite"
 
 
-def render(chart: Path = CHART, **values: Any) -> dict[str, Any]:
+def render(chart: Path = CHART, *options: str, **values: Any) -> dict[str, Any]:
     """The objects by kind and name."""
-    command = [need("helm"), "template", "db", str(chart), "--values", "-"]
+    command = [need("helm"), "template", "db", str(chart), "--values", "-", *options]
     done = subprocess.run(command, input=json.dumps(values), capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr
     return {f"{one['kind']}/{one['metadata']['name']}": one for one in yaml.safe_load_all(done.stdout)}
@@ -168,6 +169,52 @@ def test_helm_chart_refuses_an_empty_setting_and_names_it() -> None:
         render(settings={"access": {"requirepass": ""}})
 
 
+def test_an_ordinary_job_creates_the_cluster_of_all_pods_before_they_are_ready() -> None:
+    objects = render(nodesPerRack=2)
+    _, name, *typed = container_of(objects, "Job/db-create")["command"][-1].split()
+    options = _parsers.parser_of(name).parse_args(typed)
+    mounts = {one["mountPath"]: one for one in container_of(objects)["volumeMounts"]}
+
+    assert (name, options.nodes) == ("create", 6)
+    assert options.at == "https://db-rack1-0.db-nodes.default.svc.cluster.local:22222"
+    assert "annotations" not in objects["Job/db-create"]["metadata"], "a hook would wait for ready pods"
+    assert objects["Service/db-nodes"]["spec"]["publishNotReadyAddresses"]
+    assert objects["StatefulSet/db-rack1"]["spec"]["podManagementPolicy"] == "Parallel"
+    assert mounts["/etc/trio-dynomite"]["readOnly"], "or pods would create a cluster by themselves"
+
+
+def test_no_job_creates_a_cluster_after_the_installation() -> None:
+    assert "Job/db-create" not in render(CHART, "--is-upgrade") | render(createCluster=False)
+
+
+@pytest.mark.parametrize(
+    "settings",
+    [
+        {"storage": {"engine": "memory"}},
+        {"storage": {"engine": "memory", "snapshot_every": "1m"}},
+        {"storage": {"engine": "memcached"}},
+        {"storage": {"engine": "redis"}},
+        {"storage": {"engine": "redis"}, "redis": {"append_only": "no"}},
+    ],
+)
+def test_only_pods_that_keep_data_need_the_job(settings: dict[str, Any], tmp_path: Path) -> None:
+    objects = render(settings=settings)
+    assert ("Job/db-create" in objects) == bool(settings_of(objects, tmp_path).durable_nodes)
+
+
+def test_the_job_has_an_admin_token_that_replaces_the_charts() -> None:
+    variables = [{"name": "OTHER", "value": "x"}, {"name": "MINE", "value": "y"}]
+    named = render(settings={"admin": {"token": {"env": "MINE"}}}, env=variables)
+    stated = render(settings={"admin": {"token": "z"}})
+
+    token = "TRIO_DYNOMITE_ADMIN_TOKEN"
+    assert container_of(named, "Job/db-create")["env"][:2] == [
+        variables[1],
+        {"name": token, "value": "$(MINE)"},
+    ]
+    assert variables_of(container_of(stated, "Job/db-create"))[token] == "z"
+
+
 def resized(folder: Path, racks: int, pods: int, **values: Any) -> dict[str, Any]:
     """The objects of an upgrade from so many racks and pods to two racks of two."""
     labels = {"app.kubernetes.io/name": "trio-dynomite"}
@@ -186,7 +233,7 @@ def resized(folder: Path, racks: int, pods: int, **values: Any) -> dict[str, Any
     text = helpers.read_text(encoding="utf-8")
     lookup = 'lookup "apps/v1" "StatefulSet" .Release.Namespace ""'
     helpers.write_text(text.replace(lookup, ".Values.found"), encoding="utf-8")
-    return render(folder / "chart", found={"items": items}, racks=2, nodesPerRack=2, **values)
+    return render(folder / "chart", "--is-upgrade", found={"items": items}, racks=2, nodesPerRack=2, **values)
 
 
 def hooks(folder: Path, racks: int, pods: int) -> dict[str, list[str]]:

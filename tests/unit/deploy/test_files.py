@@ -100,7 +100,16 @@ def test_compose_makes_a_private_peer_secret_once(compose_settings: Settings, tm
     assert (tmp_path / "cluster.secret").stat().st_mode & 0o777 == 0o600
     for node in services.values():
         assert node["depends_on"] == {"secret": {"condition": "service_completed_successfully"}}
-        assert node["volumes"][:2] == services["node1"]["volumes"][:2]
+        assert node["volumes"][:-1] == services["node1"]["volumes"][:-1]
+
+
+def test_nodes_can_keep_their_record_apart_from_their_data() -> None:
+    folder = "/etc/trio-dynomite"
+    assert f"--mode=1775 --group=10001 {folder}\n" in text(CONTAINER / "Dockerfile")
+    assert f"\nReadWritePaths={folder}\n" in text(DEPLOY / "systemd" / "trio-dynomite@.service")
+    assert text(TOP / "docs" / "containers.md").count(f"-v data:/data -v config:{folder} ") == 2
+    for service in yaml.safe_load(text(CONTAINER / "compose.yaml"))["services"].values():
+        assert f"config:{folder}" in service["volumes"]
 
 
 def test_compose_is_durable_and_has_plain_text_only_for_this_machine(compose_settings: Settings) -> None:

@@ -159,6 +159,7 @@ spec:
               mountPath: /data
             - name: config
               mountPath: /etc/trio-dynomite
+              readOnly: true # so a pod never creates a cluster by itself (creating.yaml)
             - name: tmp
               mountPath: /tmp
             {{- if ($.Values.backup).existingClaim }}

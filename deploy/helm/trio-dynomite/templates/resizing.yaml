@@ -21,12 +21,7 @@ hand their slots over. If that fails, the upgrade fails, and no pod stops.
 {{- end }}
 {{- end }}
 {{- $jobs := dict }}
-{{- $hasTls := include "requiresTls" . }}
-{{- $scheme := $hasTls | empty | ternary "" "https://" }}
-{{- $at := printf "--at %s%s-rack1-0.%s:22222" $scheme .Release.Name (include "domain" .) }}
-{{- if and $hasTls .Values.tlsSecret }}
-{{- $at = printf "%s --ca /certs/ca.crt --cert /certs/tls.pem" $at }}
-{{- end }}
+{{- $at := include "at" . }}
 {{- if and $before (or $leaving $joining) }}
 {{- $steps := list (printf "trio-dynomite rebalance --adopt --no-wait %s" $at) }}
 {{- if $leaving }}
@@ -52,63 +47,5 @@ metadata:
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
   backoffLimit: 3
-  # Without the labels of the nodes, or services would send clients here.
-  template:
-    spec:
-      restartPolicy: Never
-      automountServiceAccountToken: false
-      enableServiceLinks: false
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 10001
-        runAsGroup: 10001
-        seccompProfile:
-          type: RuntimeDefault
-      {{- with $.Values.image.pullSecrets }}
-      imagePullSecrets: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with $.Values.nodeSelector }}
-      nodeSelector: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with $.Values.tolerations }}
-      tolerations: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      containers:
-        - name: resize
-          image: {{ $.Values.image.repository }}:{{ $.Values.image.tag | default $.Chart.AppVersion }}
-          imagePullPolicy: {{ $.Values.image.pullPolicy }}
-          command: [sh, -c, {{ quote $command }}]
-          env:
-            - name: TRIO_DYNOMITE_ADMIN_TOKEN
-              valueFrom:
-                secretKeyRef:
-                  name: {{ include "secret" $ }}
-                  key: token
-            {{- if and $hasTls (not $.Values.tlsSecret) }}
-            - name: TRIO_DYNOMITE__PEERS__SECRET # the nodes' CA follows from it
-              valueFrom:
-                secretKeyRef:
-                  name: {{ include "secret" $ }}
-                  key: peers
-            {{- end }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities:
-              drop: [ALL]
-          resources:
-            requests: { cpu: 100m, memory: 128Mi }
-            limits: { memory: 256Mi }
-      {{- if and $hasTls $.Values.tlsSecret }}
-          volumeMounts:
-            - { name: certs, mountPath: /certs }
-      volumes:
-        - name: certs
-          secret:
-            secretName: {{ $.Values.tlsSecret }}
-            items: # --cert finds the key of NAME.pem in NAME.key
-              - { key: ca.crt, path: ca.crt }
-              - { key: tls.crt, path: tls.pem }
-              - { key: tls.key, path: tls.key }
-      {{- end }}
+  {{- include "jobPod" (list $ "resize" $command) }}
 {{- end }}
