@@ -5,8 +5,8 @@ breaks a guarantee is printed with its log. The last line says how long the repl
 the last fault, in simulated seconds.
 
 The kind `story` also has operators' actions and lost data. A story that fails is printed whole, as Python,
-and again after it was shortened, which takes minutes. Otherwise, the last lines show the errors and stalls of
-clients after each kind of step.
+and again after it was shortened, which takes minutes. With `--keep-going`, the next seed follows instead. The
+last lines show the errors and stalls of clients after each kind of step.
 """
 
 import sys
@@ -42,33 +42,36 @@ def main(arguments: list[str]) -> int:
         "kind", choices=[*STORMS, _STORY], nargs="?", default="storm", metavar="kind", help="see below"
     )
     parser.add_argument("form", choices=["long", "short", "full"], nargs="?", default="long")
+    parser.add_argument("--keep-going", action="store_true", help="do not stop at a story that fails")
     asked = parser.parse_args(arguments)
     if asked.count < 1:
         parser.error("count must be at least 1")
     seeds = range(asked.seed, asked.seed + asked.count)
     with nullcontext() if asked.form == "full" else small_ring():
         if asked.kind == _STORY:
-            return tell(seeds)
+            return tell(seeds, keeps_going=asked.keep_going)
         return run(seeds, STORMS[asked.kind], SHORT if asked.form == "short" else LONG)
 
 
-def tell(seeds: range) -> int:
+def tell(seeds: range, *, keeps_going: bool = False) -> int:
     """Draw and play one story for each seed. Returns 1 if a guarantee was broken."""
-    impacts: list[Impact] = []
+    impacts, failed = list[Impact](), list[int]()
     for seed in seeds:
         story, outcome = draw(seed)
-        if outcome.failure is not None:
+        if outcome.failure is None:
+            impacts += outcome.stage.impacts
+            sys.stdout.write(f"{_STORY} {seed}: {len(story.steps)} steps, all guarantees kept\n")
+        else:
+            failed.append(seed)
             sys.stdout.write(f"{_STORY} {seed}: {outcome.failure!r}\n{story}\n")
+        if failed and not keeps_going:
             outcome = play(story := _shortened(story, outcome.kind))
             lines = [*outcome.stage.cluster.log, f"{_STORY} {seed}: {outcome.failure!r}", str(story), ""]
             sys.stdout.write("\n".join(lines))
             return 1
-        impacts += outcome.stage.impacts
-        end = f", then it may need an operator: {outcome.waits_for}" if outcome.waits_for else ""
-        sys.stdout.write(f"{_STORY} {seed}: {len(story.steps)} steps, all guarantees kept{end}\n")
         sys.stdout.flush()
-    sys.stdout.write("\n".join([*table(impacts), ""]))
-    return 0
+    sys.stdout.write("\n".join([*table(impacts), *[f"failed: {failed}"] * bool(failed), ""]))
+    return int(bool(failed))
 
 
 def _shortened(story: Story, kind: str) -> Story:

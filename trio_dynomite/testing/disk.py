@@ -1,14 +1,15 @@
 """Simulated disks: the records and the logs of hints survive a node's process.
 
 Records are stored at the end of each turn. The seed decides how a crash damages the logs: the newest block
-may be truncated, and deleted files may reappear.
+may be truncated, and deleted files may reappear. A power failure also cuts them back to their last sync.
 """
 
 from __future__ import annotations
 
 import io
 import random
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
 from functools import partial
 
 from attrs import define, evolve, field
@@ -17,6 +18,7 @@ from trio_dynomite.cluster.hints.keeper import HintKeeper
 from trio_dynomite.coordinator.coordinator import Coordinator
 from trio_dynomite.data.record import newest
 from trio_dynomite.storage import snapshot
+from trio_dynomite.storage.memory import MemoryStore
 from trio_dynomite.storage.metadata import Item
 from trio_dynomite.storage.start import BEHIND, COMPLETE, LastRun, Start
 from trio_dynomite.storage.store import Store
@@ -34,6 +36,8 @@ class SimFolder:
     files: dict[str, bytes] = field(factory=dict)
     deleted: dict[str, bytes] = field(factory=dict)
     """The content of deleted files."""
+    synced: dict[str, int] = field(factory=dict)
+    """The sizes of the files at their last sync."""
 
     def names(self) -> list[str]:
         """The names of all files."""
@@ -50,10 +54,12 @@ class SimFolder:
     def write(self, name: str, parts: Iterable[bytes]) -> int:
         """Write a file from these parts. Returns its size."""
         self.files[name] = data = b"".join(parts)
+        self.sync(name)
         return len(data)
 
     def sync(self, name: str) -> None:
-        """Do nothing: written data is never lost here."""
+        """Let what a file has now survive a power failure."""
+        self.synced[name] = len(self.files.get(name, b""))
 
     def delete(self, name: str) -> None:
         """Delete a file if it exists."""
@@ -157,6 +163,14 @@ class SimDisk:
         self._store, self._backup = None, backup
         self.folders.clear()
 
+    @contextmanager
+    def reading(self, partitioner: Partitioner) -> Iterator[Store]:
+        """A store with the records that the disk has now. Reading it changes nothing for the node."""
+        store = self._store or MemoryStore(partitioner.slot)
+        if self._backup is not None:
+            snapshot.load(io.BytesIO(self._backup).read, store, "")
+        yield store
+
     def attach(self, coordinator: Coordinator, log: Callable[..., None]) -> HintKeeper:
         """Attach the disk to a new run. Its hints continue those of the previous run."""
         self._keeper = HintKeeper(coordinator.roster.hints, self._folder, log)
@@ -187,3 +201,17 @@ class SimDisk:
             if self.rng.random() < 0.5:
                 folder.files = {**folder.deleted, **folder.files}
             folder.deleted.clear()
+
+    def stop(self, *, has_stored_all: bool) -> None:
+        """Sync everything, as a process does that ends in order."""
+        for folder in self.folders.values():
+            for name in folder.files:
+                folder.sync(name)
+
+    def lose_power(self) -> None:
+        """Drop what the ended process has not synced."""
+        for folder in () if self.is_gentle else self.folders.values():
+            folder.files = {name: data[: folder.synced.get(name, 0)] for name, data in folder.files.items()}
+
+    def close(self) -> None:
+        """Release what the last run holds."""

@@ -68,7 +68,8 @@ class Invariants:
                 "replica_state.py: what the stored data lacks is missing",
             )
         self._require(
-            data.recovery.value >= self._data.recovery.value, "replica_state.py: a run recovers once"
+            data.recovery.value >= self._data.recovery.value or (data.is_recovering and self._data.missing),
+            "replica_state.py: a run recovers once, unless it gets ranges that it has lacked",
         )
         if data.is_recovering and self.coordinator.roster.has_served:
             self._require(data.no_quorum, "replica_state.py: a recovering node counts for no quorum")

@@ -457,6 +457,10 @@ class SimServer:
         except CommandError as refusal:
             return error(str(refusal))
 
+    def record_of(self, key: bytes) -> Record | None:
+        """The record that it has of a key."""
+        return SimDriver().found(key, _encode(self.held.get(key, (b"", None)))).record
+
     def evict(self, key: bytes) -> None:
         """Evict a key, as a full cache does."""
         self.held.pop(key, None)
@@ -479,8 +483,7 @@ def looked_up(store: RemoteStore, key: bytes) -> Record:
         return store.get(store.slot_of(key), key)
     server = store.connection
     assert isinstance(server, SimServer)
-    entry = SimDriver().found(key, _encode(server.held.get(key, (b"", None))))
-    return entry.record or store.absent(store.slot_of(key))
+    return server.record_of(key) or store.absent(store.slot_of(key))
 
 
 def held_by(store: RemoteStore) -> dict[int, list[tuple[bytes, Record]]]:

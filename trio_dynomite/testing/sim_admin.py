@@ -20,6 +20,8 @@ from trio_dynomite.admin.task import AdminTask
 from trio_dynomite.testing.sim_node import SimNode
 
 _STEP_S = 0.01
+_BUSY_S = 0.5
+"""A task cannot begin while its process waits for a sync."""
 
 
 def observer_of(node: SimNode) -> Observer:
@@ -51,6 +53,7 @@ def post(node: SimNode, path: str, fields: Mapping[str, object], within_s: float
 
 def run(node: SimNode, answer: Callable[[], Awaitable[dict[str, Any]]], within_s: float) -> dict[str, Any]:
     """Run a task of a node while virtual time passes. It ends early with the node's process."""
+    node.simulation.timeline.run_while(lambda: node.is_stalled and not node.is_paused, _BUSY_S)
     clock, run_number = trio.testing.MockClock(), node.run_number
     result: dict[str, Any] = {"error": f"{node.name} has not answered"}
 

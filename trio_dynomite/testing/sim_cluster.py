@@ -14,7 +14,7 @@ names, with spaces between them. All times are virtual seconds, and a seed repea
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from itertools import product
 from types import MappingProxyType
@@ -32,7 +32,7 @@ from trio_dynomite.model import Level
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.testing import sim_admin
 from trio_dynomite.testing.layouts import layout
-from trio_dynomite.testing.machine import Machine, Storage
+from trio_dynomite.testing.machine import Machine, Storage, Stored
 from trio_dynomite.testing.network import Firewall
 from trio_dynomite.testing.replicas import (
     Nodes,
@@ -271,9 +271,13 @@ class SimCluster:
     # Faults
 
     def kill(self, nodes: str = "", *, power: bool = False) -> None:
-        """Kill these nodes, or all that run. With `power`, what they have just sent is lost, too."""
+        """Kill these nodes, or all that run. With `power`, they lose what is in transit or unsynced."""
         for machine in self._running(nodes):
             machine.kill(power=power)
+
+    def lose_power(self, node: str) -> None:
+        """Let the machine of a node that was killed lose what that has not synced."""
+        self._stopped(node).lose_power()
 
     def pause(self, nodes: str) -> None:
         """Let processes hang until `resume`."""
@@ -298,12 +302,23 @@ class SimCluster:
     def wipe(self, nodes: str, *, storage: Storage | None = None, keeps_members: bool = False) -> None:
         """Delete the data and the directories of stopped nodes. They may get another kind of storage."""
         for name in self._names(nodes):
-            machine = self._machines[name]
-            assert not machine.node.is_up, f"{name} still runs"
+            machine = self._stopped(name)
             machine.storage = storage or machine.storage
             members = machine.node.remembered
             machine.wipe()
             machine.node.remembered = members if keeps_members else b""
+
+    def unmount(self, node: str) -> None:
+        """Let a stopped node find an empty data directory. Its volume stays intact."""
+        self._stopped(node).unmount()
+
+    def mount(self, node: str) -> None:
+        """Give a stopped node that volume back."""
+        self._stopped(node).mount()
+
+    def lose_cluster_id(self, node: str) -> None:
+        """Delete the file `cluster.id` beside the configuration of a stopped node."""
+        self._stopped(node).node.cluster_id = 0
 
     def lose_data(self, nodes: str) -> None:
         """Damage the snapshots of stopped nodes, or empty storage servers. Their directories stay."""
@@ -421,6 +436,18 @@ class SimCluster:
         """The reason that `/readyz` gives; "" if the node is ready."""
         return why_not_ready(self._node(node).coordinator) if self._node(node).is_up else "it does not run"
 
+    def serves_quorums(self, node: str) -> bool:
+        """Whether a node runs, and says that it has all writes that it has acknowledged."""
+        return self._node(node).is_open and self._node(node).coordinator.own.fitness.may_serve_quorums
+
+    def has_cluster_id(self, node: str) -> bool:
+        """Whether a machine has the file `cluster.id`."""
+        return bool(self._node(node).cluster_id)
+
+    def ring_of(self, node: str) -> list[str]:
+        """The nodes in the ring of a node's present or last run."""
+        return list(self._node(node).coordinator.table.ring.nodes) if self._node(node).run_number else []
+
     def why_unsettled(self, nodes: str = "") -> str:
         """What these nodes, or all that run, still have to do with each other; "" if nothing."""
         for machine in self._running(nodes):
@@ -496,6 +523,10 @@ class SimCluster:
         """The keys of which a node has records, also tombstones. No client could ask without repairing."""
         return {key.decode(errors="surrogateescape") for key in stored_keys(self._node(node))}
 
+    def stored(self, node: str, places: Collection[str]) -> dict[str, Stored]:
+        """What a running or stopped replica has of these strings, or of fields such as `"hash field"`."""
+        return self._machines[node].stored(places)
+
     def stray_keys(self, nodes: str = "") -> set[str]:
         """The keys that one of these nodes, or of all that run, stores although it is no replica."""
         return {key.decode(errors="surrogateescape") for key in stray_keys(self._members(nodes))}
@@ -511,6 +542,10 @@ class SimCluster:
 
     def _node(self, name: str) -> SimNode:
         return self._machines[name].node
+
+    def _stopped(self, name: str) -> Machine:
+        assert not self._node(name).is_up, f"{name} still runs"
+        return self._machines[name]
 
     def _names(self, names: str, default: Iterable[str] = ()) -> list[str]:
         """Every argument that names nodes passes here, so that no fault misses its node silently."""

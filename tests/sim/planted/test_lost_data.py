@@ -5,9 +5,21 @@ from collections.abc import Callable
 import pytest
 
 from tests.sim.planted.planting import find
+from trio_dynomite.cluster.bootstrap.creation import Creation
 from trio_dynomite.cluster.bootstrap.quorum_check import QuorumCheck
 from trio_dynomite.cluster.map.discovery import Discovery
+from trio_dynomite.cluster.replica_state import ReplicaState
 from trio_dynomite.storage.metadata import Metadata
+
+
+def create_again(patch: pytest.MonkeyPatch) -> None:
+    """Nodes whose volumes are not mounted begin an empty cluster."""
+    patch.setattr(Creation, "_why_not_by_itself", lambda self: "")
+
+
+def take_new_disks_for_the_former(patch: pytest.MonkeyPatch) -> None:
+    """Nodes go on with what they find, although the disks with their writes may be intact."""
+    patch.setattr(ReplicaState, "on_disk", lambda self, is_other: self)
 
 
 def store_no_members(patch: pytest.MonkeyPatch) -> None:
@@ -18,7 +30,7 @@ def store_no_members(patch: pytest.MonkeyPatch) -> None:
 
 def count_for_quorums_at_once(patch: pytest.MonkeyPatch) -> None:
     """A replica that has lost writes makes a quorum with one that has missed them."""
-    patch.setattr(QuorumCheck, "_may_have_lost_writes", lambda self, read: "")
+    patch.setattr(QuorumCheck, "_why_wait", lambda self, connected: "")
 
 
 @pytest.mark.parametrize(
@@ -27,6 +39,8 @@ def count_for_quorums_at_once(patch: pytest.MonkeyPatch) -> None:
         (store_no_members, "restarting", 8),
         (count_for_quorums_at_once, "forgetting", 0),
         (count_for_quorums_at_once, "story", 0),
+        (create_again, "story", 0),
+        (take_new_disks_for_the_former, "story", 0),
     ],
 )
 def test_planted_fault_is_found(

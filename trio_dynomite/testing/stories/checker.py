@@ -11,17 +11,12 @@ from attrs import define, field
 from trio_dynomite.testing.stories.clients import KEY_LEGEND
 from trio_dynomite.testing.stories.proofreading import Proofreader, proofread, proofread_options
 from trio_dynomite.testing.stories.stage import Stage
-from trio_dynomite.testing.stories.story import (
-    BrokenPromiseError,
-    ImpossibleStepError,
-    OperatorNeededError,
-    Story,
-)
+from trio_dynomite.testing.stories.story import BrokenPromiseError, ImpossibleStepError, Story
 from trio_dynomite.testing.stories.vocabulary import STEPS, STRIKES
 
 _LOSSES = ("absent", "stale", "undeleted", "torn")
 """The kinds of failure that `allow-loss` excuses."""
-_REPLACE_DATA = ("restore", "wipe", "lose", "change-storage")
+_REPLACE_DATA = ("restore", "wipe", "replace", "lose", "change-storage")
 
 
 @define(eq=False)
@@ -33,8 +28,6 @@ class Outcome:
     """The steps up to the one that failed."""
     failure: Exception | None = None
     """A `BrokenPromiseError`, or any other exception of a node."""
-    waits_for: str = ""
-    """Why the story has ended early, if the cluster needs an operator as the manual allows."""
 
     @property
     def kind(self) -> str:
@@ -44,7 +37,7 @@ class Outcome:
     @property
     def is_over(self) -> bool:
         """Whether no more steps can follow."""
-        return bool(self.failure or self.waits_for)
+        return self.failure is not None or self.played[-1:] == ["end"]
 
     def proofread(self, steps: Sequence[str]) -> None:
         """Raise ImpossibleStepError if these further steps have a mistake."""
@@ -64,8 +57,6 @@ class Outcome:
             stage.impacts = impacts
             del stage.cluster.log[line]
             raise ImpossibleStepError(f"step {len(self.played) + 1}, {step!r}: {refusal}") from None
-        except OperatorNeededError as reason:
-            self.waits_for = str(reason)
         except Exception as failure:
             self.failure = failure
         self.played.append(step)

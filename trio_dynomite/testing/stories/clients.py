@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import random
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import partial
 from itertools import count
-from math import inf
 from typing import Any
 
 from attrs import define, field
 
+from trio_dynomite.testing.machine import Stored
 from trio_dynomite.testing.replies import Result, result_of
 from trio_dynomite.testing.sim_client import DISCONNECTED, NOT_CONNECTED, Command, ErrorReply
 from trio_dynomite.testing.sim_cluster import QUORUM, SimCluster, datacenter_of
@@ -47,6 +47,16 @@ class Item:
     datacenter: str
     registers: list[Register] = field(factory=list)
     may_be_torn: bool = False
+    """A write of it was lost, and the cluster has not settled with equal halves since."""
+
+    def keep_only(self, disks: Sequence[Mapping[str, Stored]]) -> None:
+        """Excuse the loss of the writes that none of these disks has."""
+        for at, register in enumerate(self.registers):
+            place = self.places[0 if self.kind == "counter" else at]
+            found = [disk[place] for disk in disks if place in disk]
+            if self.kind == "counter":
+                found = [Stored(0, "1") for one in found if int(one.value or 0) >> at & 1]
+            self.may_be_torn |= register.keep_only(found)
 
     def commands(self, name: str, *rest: object) -> list[Command]:
         """The requests that run a command on all its places."""
@@ -64,7 +74,6 @@ class Clients:
     may_be_evicted: bool
     is_promised: Callable[[], bool]
     """Whether a write that is acknowledged now must stay."""
-    has_two_racks: Callable[[str], bool]
     on_reply: Callable[[str, float, str], None]
     """Called with the node, the time of the request, and its error."""
     items: list[Item] = field(factory=list)
@@ -88,17 +97,22 @@ class Clients:
         }
         for kind, all_places in kinds.items():
             for places in all_places:
-                made = [self._register(place, datacenter) for place in places if kind != "counter"]
+                made = [self._register(place) for place in places if kind != "counter"]
                 self.items.append(Item(kind, places, datacenter, made))
 
-    def _register(self, name: str, datacenter: str) -> Register:
-        register = self.history.add(name, datacenter)
+    def _register(self, name: str) -> Register:
+        register = self.history.add(name)
         self._allow_eviction(register)
         return register
 
     def _allow_eviction(self, register: Register) -> None:
         if self.may_be_evicted:
             self.history.begin(register, None)
+
+    def allow_torn(self, writes: set[Write]) -> None:
+        """Excuse that only a half of these lost writes may return."""
+        for item in self.items:
+            item.may_be_torn |= any([not writes.isdisjoint(one.writes) for one in item.registers])
 
     def items_at(self, node: str, *kinds: str) -> list[Item]:
         """The items of a node's datacenter, of these kinds or of all."""
@@ -117,31 +131,22 @@ class Clients:
                 self.read(node, item, on_end)
                 return
             value, commands = "1", item.commands("INCRBY", 1 << len(registers))
-            registers.append(self._register(f"{item.places[0]} +{1 << len(registers)}", item.datacenter))
+            registers.append(self._register(f"{item.places[0]} +{1 << len(registers)}"))
             registers = registers[-1:]
-        was_promised = self._may_confirm(item)
+        was_promised = self.is_promised()
         writes = [self.history.begin(register, value) for register in registers]
 
         def replied(reply: Any, error: str) -> None:
             result = _result_of(error)
-            for register, write in zip(registers, writes, strict=True):
-                write.is_gone = result is Result.UNDONE
-                if result is Result.DONE and was_promised and self._may_confirm(item):
-                    self._confirm(item, register, write)
+            answers = reply if isinstance(reply, list) else [reply] * len(writes)
+            for write, answer in zip(writes, answers, strict=True):
+                write.is_gone, write.is_stored = result is Result.UNDONE, answer != 0
+                if result is Result.DONE and was_promised and self.is_promised():
+                    self.history.confirm(write)
                 elif error.startswith("UNKNOWN") and was_promised:
                     write.ended = min(write.ended, self.history.tick())
 
         self._send(node, commands, level, replied, on_end)
-
-    def _confirm(self, item: Item, register: Register, write: Write) -> None:
-        is_new = write.known == inf
-        self.history.confirm(register, write)
-        write.is_logged |= is_new and len({place.partition("}")[0] for place in item.places}) > 1
-        if is_new and item.kind == "pair" and self.has_two_racks(item.datacenter):
-            write.copies = write.quorum = 1  # see "One of two racks loses its latest writes" in the manual
-
-    def _may_confirm(self, item: Item) -> bool:
-        return self.is_promised() and not any([register.is_uncertain for register in item.registers])
 
     def read(self, node: str, item: Item, on_end: OnEnd, level: str = QUORUM) -> None:
         """Send a read of an item. At `DC_ONE`, only constant ones have a certain value."""
@@ -204,7 +209,7 @@ class Clients:
         shown: str,
     ) -> Write:
         """Return the earliest write that explains a reply."""
-        allowed = register.allowed(sent, is_settled=self.is_settled)
+        allowed = register.allowed(sent)
         found = list(filter(fits, allowed))
         self.judged += len(allowed) < len(register.writes)
         if not found:
@@ -212,8 +217,8 @@ class Clients:
             kind = "undeleted" if not any(values) else "absent" if fits(Write(None, 0)) else "stale"
             seen = f"{node} reads the {item.kind} {register.name} as {shown}"
             raise BrokenPromiseError(kind, f"{seen}, but the acknowledged writes allow only {values}")
-        if len(found) == 1 and found[0].value and item.kind != "constant" and self._may_confirm(item):
-            self._confirm(item, register, found[0])  # reads never go back
+        if len(found) == 1 and found[0].value and item.kind != "constant" and self.is_promised():
+            self.history.confirm(found[0])  # reads never go back
         return found[0]
 
     def _send(

@@ -1,7 +1,7 @@
 """Draw a story from a seed: a cluster, and then episodes of what happens to clusters, in any order.
 
 The steps are drawn while the story is played, because each depends on the state that the others have left.
-Those that are impossible, or beyond the documented limits, are left out.
+Those that are impossible are left out. Stories with odd seeds have the default settings.
 """
 
 from __future__ import annotations
@@ -17,7 +17,6 @@ from trio_dynomite.testing.machine import Storage
 from trio_dynomite.testing.sim_cluster import datacenter_of, rack_of
 from trio_dynomite.testing.stories.checker import Outcome, begin
 from trio_dynomite.testing.stories.clients import DIVIDING_TOKENS
-from trio_dynomite.testing.stories.limits import put_back_s
 from trio_dynomite.testing.stories.stage import Stage
 from trio_dynomite.testing.stories.story import ImpossibleStepError, Story
 
@@ -27,6 +26,11 @@ _NODES = (
     *["a1 b1 c1 x1", "a1 b1 c1 x1 y1"],
 )
 _STORAGES: tuple[Storage, ...] = ("disk", "disk", "memory", "snapshots", "rocksdb", "redis", "synced-redis")
+_DEFAULT_NODES = (
+    *["a1 b1 c1"] * 13,
+    *["a1", "a1", "a1 b1", "a1 a2 b1 c1", "a1 a2 b1 b2 c1 c2", "a1 b1 c1 d1 e1", "a1 b1 c1 x1"],
+)
+_DEFAULT_STORAGES: tuple[Storage, ...] = ("synced-rocksdb", "disk")
 _GAPS_S = (0, 0, 0.05, 0.3, 1.5, 1.5, 4)
 """On both sides of the times after which nodes give up waiting."""
 _CACHE = 150_000
@@ -37,7 +41,7 @@ Steps = Iterator[str]
 def draw(seed: int) -> tuple[Story, Outcome]:
     """Draw a story, and play it. Playing the story again has the same outcome."""
     rng = random.Random(f"story {seed}")
-    story = _setup(rng, seed)
+    story = (_default_setup if seed % 2 else _setup)(rng, seed)
     outcome = begin(story)
     for step in _Author(outcome.stage, rng).steps():
         if outcome.is_over:
@@ -51,17 +55,34 @@ def draw(seed: int) -> tuple[Story, Outcome]:
     return story, outcome
 
 
+def _default_setup(rng: random.Random, seed: int) -> Story:
+    nodes, storage = rng.choice(_DEFAULT_NODES), rng.choice(_DEFAULT_STORAGES)
+    seeds, settings = _seeds(rng, nodes), _quick_repair(rng)
+    has_core, is_cold = rng.random() < 0.7, rng.random() < 0.2
+    story = Story((), nodes, storage, {}, seeds, settings, seed, has_core, is_cold)
+    return evolve(story, has_limits=True, has_defaults=True)
+
+
+def _seeds(rng: random.Random, nodes: str) -> str | None:
+    firsts = [name for name in nodes.split() if name[1:] == "1"]
+    return " ".join(firsts[: rng.choice([2, 3])]) if rng.random() < 0.5 else None
+
+
+def _quick_repair(rng: random.Random) -> dict[str, Any]:
+    """With these times, tombstones are collected within a story."""
+    quick = {"repair.interval": 0.5, "repair.tombstone_grace": rng.choice([0.3, 1.0])}
+    return quick if rng.random() < 0.6 else {}
+
+
 def _setup(rng: random.Random, seed: int) -> Story:
     nodes, storage = rng.choice(_NODES), rng.choice(_STORAGES)
     racks = sorted(set(map(rack_of, nodes.split())))
     mixed = (
         {rack: rng.choice(_STORAGES) for rack in racks if rng.random() < 0.5} if rng.random() < 0.3 else {}
     )
-    firsts = [f"{rack}1" for rack in racks]
-    seeds = " ".join(firsts[: rng.choice([2, 3])]) if rng.random() < 0.5 else None
+    seeds = _seeds(rng, nodes)
     settings: dict[str, Any] = {"consistency.read": "DC_QUORUM", "consistency.write": "DC_QUORUM"}
-    if rng.random() < 0.6:
-        settings |= {"repair.interval": 0.5, "repair.tombstone_grace": rng.choice([0.3, 1.0])}
+    settings |= _quick_repair(rng)
     if {storage, *mixed.values()} <= {"memory", "snapshots"} and rng.random() < 0.5:
         policy = rng.choice(["volatile-lru", "allkeys-lru"])
         settings |= {"limits.max_memory": _CACHE, "limits.max_memory_policy": policy}
@@ -83,14 +104,17 @@ class _Author:
         rng = self.rng
         if self.stage.story.is_cold:
             yield from self._start(self.stage.stopped)
-            yield "settle"
+            yield from ["settle"] * (self.stage.has_memory or rng.random() < 0.5)
         yield from self._work()
-        if rng.random() < 0.5:
+        if len(self.stage.members) == 1:
+            yield from self._grow()
+        elif rng.random() < 0.5 and not self.stage.is_cold:
             yield from self._one_event()
         yield "load" if rng.random() < 0.5 else "load inf"
         episodes: list[Callable[[], Steps]] = [
             *[self._fault, self._lag, self._lag, self._lose_data, self._change_ring] * 2,
             *[self._full_stop, self._restore_all, self._put_back, self._drain, self._move, self._work],
+            *[self._unmount, self._power_failure] * (1 + self.stage.story.has_defaults),
         ]
         for _ in range(rng.randint(1, 4)):
             yield from rng.choice(episodes)()
@@ -199,6 +223,49 @@ class _Author:
         yield from ("wait 4", f"delete-beside {self._one(self.stage.serving)}")
         yield from self._look()
 
+    def _power_failure(self) -> Steps:
+        """Most machines lose power as a write is acknowledged, or after a kill. One of them returns last."""
+        rng, running = self.rng, self._running
+        names = " ".join(running if rng.random() < 0.7 else self._some(running))
+        through = self._one(self.stage.serving)
+        if rng.random() < 0.8:
+            yield f"unplug-at-reply {through} {names}"
+        else:
+            yield from (f"try-write {through}", f"kill {names}", f"unplug {names}")
+        yield from self._start_without([self._one(running)])
+
+    def _unmount(self) -> Steps:
+        """Some nodes, or all, start without their volumes. These may come back before the faults end."""
+        rng, members = self.rng, self.stage.members
+        names = list(members) if rng.random() < 0.3 else self._some(members)
+        yield from self._end(members if rng.random() < 0.5 else names)
+        yield f"unmount {' '.join(names)}"
+        yield from self._start_without(self._some(members, 1) if rng.random() < 0.5 else ())
+        yield from self._work() if rng.random() < 0.5 else ()
+        yield from self._accept_loss()
+        for name in self._some(names) if rng.random() < 0.7 else ():
+            yield from self._end([name])
+            yield f"mount {name}"
+
+    def _accept_loss(self) -> Steps:
+        """An operator does not wait for the nodes that are away."""
+        if self.rng.random() < 0.2:
+            yield f"accept-loss {self._one(self._running)}"
+            yield from self._gap()
+            yield from self._look()
+
+    def _grow(self) -> Steps:
+        """One node becomes three. The new ones may start first."""
+        rng = self.rng
+        yield from self._end(["a1"]) if rng.random() < 0.7 else ()
+        if self.stage.story.seeds is None:
+            yield "edit a1 b1 c1"
+        else:
+            yield from [f"add {name} joins=True" for name in ("b1", "c1")]
+        yield from self._start_without(["a1"]) if rng.random() < 0.6 else self._start(self.stage.stopped)
+        yield from self._work()
+        yield from ["settle"] * (rng.random() < 0.7)
+
     def _replace_data(self, name: str) -> Steps:
         rng, stage = self.rng, self.stage
         labels = [label for label, made in stage.backups.items() if name in made]
@@ -206,8 +273,10 @@ class _Author:
             yield f"restore {rng.choice([*labels, labels[-1]])} {name}"
         elif stage.storages[name] in ("snapshots", "redis", "synced-redis") and rng.random() < 0.6:
             yield f"lose {name}"
+        elif rng.random() < 0.2 and not stage.story.has_defaults:
+            yield f"change-storage {name} {rng.choice(_STORAGES)}"
         else:
-            yield f"wipe {name}" if rng.random() < 0.8 else f"change-storage {name} {rng.choice(_STORAGES)}"
+            yield f"{rng.choice(['wipe', 'wipe', 'replace', 'unmount'])} {name}"
 
     def _lose_data(self) -> Steps:
         """Some nodes of one rack lose data, or of all racks but one."""
@@ -220,6 +289,7 @@ class _Author:
             yield from self._replace_data(name)
         yield from self._change_ring() if rng.random() < 0.3 else ()
         yield from self._start_without([name for name in members if name not in names])
+        yield from self._accept_loss()
 
     def _full_stop(self) -> Steps:
         yield from self._end(self.stage.members)
@@ -241,8 +311,7 @@ class _Author:
         stage, rng = self.stage, self.rng
         older, newer = f"{len(stage.backups) + 1}", f"{len(stage.backups) + 2}"
         yield from (f"backup {older}", f"try-write {self._one(stage.serving)}", "settle")
-        # At rest, or the copy would call its last writes uncommitted, and roll them back (`tails.py`).
-        yield from ("load inf", "wait 1.5", f"backup {newer}", f"load {stage.load_gap_s}")
+        yield f"backup {newer}"
         if newer not in stage.backups:
             return
         yield f"try-write {self._one(stage.serving)}"
@@ -253,7 +322,7 @@ class _Author:
         name = rng.choice(replicas)
         work = ("settle", f"try-write {name}", f"delete-beside {name}")
         yield from (*work, "wait 4", f"stop {name}", f"restore {newer} {name}")
-        yield from (*work, f"wait {put_back_s(stage.members)}", f"kill {name}")
+        yield from (*work, *self._gap(), f"kill {name}")
 
     def _drain(self) -> Steps:
         yield f"drain {(name := self._one(self.stage.serving))}"
@@ -276,7 +345,7 @@ class _Author:
         rng, members = self.rng, self.stage.members
         if (chance := rng.random()) < 0.2:
             yield from self._end([deleted := rng.choice(members)])
-            listed = [name for name in members if name != deleted]
+            listed = [name for name in members if name != deleted] or members
         else:
             listed = [*members, *new] if chance < 0.7 else members
             listed = rng.sample(listed, len(listed)) if chance > 0.5 else listed
@@ -310,11 +379,11 @@ class _Author:
             return
         names, seeds = self._some(self.stage.members, 2), list(filter(strangers.is_seed, self.stage.members))
         yield from self._end(names)
-        old = [strangers.hosts.get(name, name) for name in names]
+        old = [strangers.host_of(name) for name in names]
         is_swap = len(names) > 1 and rng.random() < 0.3
         for name, host in zip(names, old[::-1] if is_swap else [f"{one}x" for one in old], strict=True):
             yield f"move {name} {host}{' void' * (rng.random() < 0.3)}"
         if is_swap or rng.random() < 0.6:
-            yield f"set cluster.seeds {','.join([strangers.hosts.get(name, name) for name in seeds])}"
-        if rng.random() < 0.3:
+            yield f"set cluster.seeds {','.join(map(strangers.host_of, seeds))}"
+        if rng.random() < 0.3 and not self.stage.story.has_defaults:
             yield f"start-other-cluster {old[0]}"

@@ -1,4 +1,7 @@
-"""The step `settle`: all faults end, and the cluster must then recover without an operator."""
+"""The step `settle`: all faults end, and the cluster must then recover.
+
+It may need an operator only if most replicas of a range have lost data. `status` must then name the command.
+"""
 
 from __future__ import annotations
 
@@ -12,35 +15,39 @@ from trio_dynomite.testing.stories.impacts import CALM, Impact
 from trio_dynomite.testing.stories.limits import MEETING_S
 from trio_dynomite.testing.stories.stage import Stage
 from trio_dynomite.testing.stories.steps import actions, faults, requests
-from trio_dynomite.testing.stories.story import BrokenPromiseError, ImpossibleStepError, OperatorNeededError
+from trio_dynomite.testing.stories.story import BrokenPromiseError, ImpossibleStepError
 
 RECOVERY_S = 40.0
 _LOOK_S = 0.25
 _RESTART_S = 3.0
+_PATIENCE_S = 5.0
+"""How long an operator waits before each look at `status`: longer than nodes wait for each other."""
+_GAPS_S = (0, 0, 0, 0, 0.05, 0.3, 1.5, 4)
+"""Between two starts."""
 _FOUNDING_S = 5.0
-"""A new cluster with seeds gets its id within this time."""
-_INCIDENTS = ("requests_fail", "writes_discarded", "disk_lost_data", "server_lost_data", "range_lost")
+"""A new cluster in memory with seeds gets its id within this time."""
+_INCIDENTS = ("requests_fail", "writes_discarded", "disk_lost_data", "server_lost_data")
 _HARMLESS = (*_INCIDENTS, "seeds_unmet", "seeds_silent", "loss_accepted")
 """Warnings that tell of the past, or of a file that could be better."""
 
 
 def settle(stage: Stage) -> None:
     """End all faults, start all members with the present file, and read all keys once they are at rest."""
-    load_gap_s = stage.load_gap_s
+    load_gap_s, cluster = stage.load_gap_s, stage.cluster
     _end_faults(stage)
+    _mend_seeds(stage)
     _start_members(stage)
     stage.set_load(inf)
-    end_s, rebalance_s = stage.cluster.now_s + RECOVERY_S, stage.cluster.now_s + _RESTART_S
+    end_s, look_s = cluster.now_s + RECOVERY_S, cluster.now_s + _PATIENCE_S
+    rebalance_s = cluster.now_s + _RESTART_S
     while reason := _why_not_recovered(stage):
-        if stage.cluster.now_s > end_s:
-            may_wait = _may_lack_moved_slots(stage) or _awaits_deleted_node(stage)
-            raise OperatorNeededError(reason) if may_wait else BrokenPromiseError("stuck", reason)
+        if cluster.now_s > end_s:
+            raise BrokenPromiseError("stuck", reason)
         stage.wait(_LOOK_S)
-        if (
-            stage.cluster.now_s > rebalance_s
-            and stage.strangers.seeds is not None
-            and _has_small_new_rack(stage)
-        ):
+        if cluster.now_s > look_s:
+            _operate(stage)
+            look_s = cluster.now_s + _PATIENCE_S
+        if cluster.now_s > rebalance_s and stage.strangers.seeds is not None and _has_small_new_rack(stage):
             rebalance_s += _RESTART_S
             with suppress(ImpossibleStepError):
                 actions.rebalance(stage)
@@ -60,24 +67,92 @@ def _end_faults(stage: Stage) -> None:
     for name in stage.cluster.running:
         if name in stage.storages and name not in stage.members:
             actions.stop(stage, name)
+    for name, volume in list(stage.losses.unmounted.items()):
+        if name in stage.cluster.running and not volume.is_outdated:
+            actions.stop(stage, name)
+        if not volume.is_outdated:  # otherwise, the node has gone on with its new directory
+            faults.mount(stage, name)
+
+
+def _mend_seeds(stage: Stage) -> None:
+    """Some seed must lead to a node that knows the cluster. A new cluster waits for all of them."""
+    strangers = stage.strangers
+    if strangers.seeds is None:
+        return
+    known = [name for name in stage.members if stage.is_cold or name not in strangers.names]
+    hosts = list(map(strangers.host_of, known or stage.members))
+    seeds = [host for host in strangers.seeds if host in hosts or not stage.is_cold]
+    if set(seeds).isdisjoint(hosts):
+        seeds.append(hosts[0])
+    if seeds != strangers.seeds:
+        actions.set_(stage, "cluster.seeds", ",".join(seeds))
 
 
 def _start_members(stage: Stage) -> None:
-    """The nodes with data come first, as the manual asks."""
-    strangers = stage.strangers
-    known = [name for name in stage.members if stage.is_cold or name not in strangers.names]
-    if strangers.seeds is not None and not any(map(strangers.is_seed, known)):
-        kept = [] if stage.is_cold else strangers.seeds  # a new cluster would wait for them
-        hosts = [strangers.hosts.get(name, name) for name in known]
-        actions.set_(stage, "cluster.seeds", ",".join([*kept, *hosts[:1]]))
-    stage.start([name for name in stage.stopped if name not in strangers.names])
-    for name in [name for name in stage.members if name in stage.outdated]:
+    late = stage.strangers.names if stage.has_memory and not stage.is_cold else set()
+    _start(stage, [name for name in stage.stopped if name not in late])
+    for name in _in_any_order(stage, [name for name in stage.members if name in stage.outdated]):
         stage.wait(_RESTART_S)
         actions.stop(stage, name)
         stage.cluster.start(name)
     if stage.stopped:
         stage.wait(MEETING_S)
         stage.start(stage.stopped)
+
+
+def _start(stage: Stage, names: list[str]) -> None:
+    for name in _in_any_order(stage, names):
+        stage.start([name])
+        if stage.story.has_limits and stage.stopped and (gap_s := stage.rng.choice(_GAPS_S)):
+            stage.wait(gap_s)
+            if gap_s > MEETING_S and stage.serving:
+                requests.try_read(stage, stage.rng.choice(stage.serving))
+
+
+def _in_any_order(stage: Stage, names: list[str]) -> list[str]:
+    return stage.rng.sample(names, len(names)) if stage.story.has_limits else names
+
+
+def _operate(stage: Stage) -> None:
+    """Do what the manual says after a loss, as far as the faults of the story justify that."""
+    cluster, losses = stage.cluster, stage.losses
+    outlived = [name for name in stage.members if name in losses.outlived]
+    if refused := [name for name in outlived if "refused by" in cluster.why_not_ready(name)]:
+        _note(stage, f"wipe {' '.join(refused)}")
+        actions.stop(stage, *refused)
+        faults.wipe(stage, *refused)
+        stage.start(refused)
+    elif _may_need_operator(stage) and (name := _asks_for_command(stage)):
+        blank = [name for name, loss in losses.of.items() if loss.is_blank and name in stage.members]
+        ready = [name for name in blank if not cluster.why_not_ready(name)]
+        if ready and stage.level("write") != requests.ONE:
+            raise BrokenPromiseError("ready", f"{' '.join(ready)} lost data, and is ready while keys wait")
+        _note(stage, f"accept-loss {name}")
+        actions.accept_loss(stage, name)
+
+
+def _note(stage: Stage, step: str) -> None:
+    stage.cluster.log.append(f"{stage.cluster.now_s:9.4f} OPERATOR {step}")
+
+
+def _may_need_operator(stage: Stage) -> bool:
+    """Whether most replicas of a range have lost data, and not all in a way that they know to be harmless."""
+    lost, has_moved = stage.losses.of, stage.changes > stage.settled_changes
+    if set(stage.storages.values()) == {"memory"}:
+        return False
+    if not has_moved:
+        groups = [(group, group & lost.keys()) for group in stage.losses.groups]
+        return any(
+            [2 * len(hit) > len(group) and any([lost[at].is_blank for at in hit]) for group, hit in groups]
+        )
+    rings = [racks for datacenter in set(map(datacenter_of, lost)) for racks in stage.racks(datacenter)]
+    return any([2 * len(racks & stage.losses.racks) > len(racks) for racks in rings])
+
+
+def _asks_for_command(stage: Stage) -> str:
+    """A member whose `status` names the command, or ""."""
+    names = sorted(stage.members, key=lambda name: name not in stage.losses.of)
+    return next((name for name in names if "accept-loss" in str(stage.cluster.status(name)["problems"])), "")
 
 
 def _has_small_new_rack(stage: Stage) -> bool:
@@ -111,47 +186,24 @@ def _why_other_members(stage: Stage, status: dict[str, list[dict[str, object]]])
         stage.cluster.stop(name)
         stage.members.remove(name)
     known = {node["name"]: node["host"] for node in status["nodes"]}
-    members = {name: stage.strangers.hosts.get(name, name) for name in stage.members}
+    members = {name: stage.strangers.host_of(name) for name in stage.members}
     return "" if known == members else f"the members are {members}, but status lists {known}"
-
-
-def _may_lack_moved_slots(stage: Stage) -> bool:
-    """Whether slots may have moved between the copies that are left, so that none has them."""
-    for datacenter in set(map(datacenter_of, stage.members)):
-        racks = {rack_of(name) for name in stage.settled_members if datacenter_of(name) == datacenter}
-        if racks and racks <= set(map(rack_of, stage.lost)) and stage.changes > stage.settled_changes:
-            return True
-    return False
-
-
-def _awaits_deleted_node(stage: Stage) -> bool:
-    """Whether a deleted node may have the last copy of a write, and `status` asks for a decision."""
-    lost = set(map(rack_of, stage.lost))
-    quorums = [stage.racks_of(datacenter_of(name)) for name in stage.lost if name not in stage.members]
-    may_be_last = any([len(racks & lost) >= quorum for racks, quorum in quorums])
-    return may_be_last and "replicas_deleted" in stage.cluster.problems(stage.members[0])
 
 
 def _note_settled(stage: Stage) -> None:
     if mistakes := mistakes_in(stage.cluster.log, "name_taken"):
         raise BrokenPromiseError("logged", mistakes[0])
     stage.settled_members, stage.settled_changes = list(stage.members), stage.changes
-    if (
-        stage.lost.keys() >= set(stage.members)
-        and len(set(Counter(map(rack_of, stage.members)).values())) == 1
-    ):
-        stage.left = max(stage.lost.values())
-    elif stage.lost and "range_lost" in stage.cluster.problems(stage.members[0]):
-        stage.left = 0
-    for names in (stage.leaving, stage.wiped, stage.lost, stage.strangers.names):
+    for names in (stage.leaving, stage.wiped, stage.strangers.names):
         names.clear()
-    stage.recovering.losses.clear()
+    stage.losses.note_settled(stage.members)
     firsts = {datacenter_of(name): name for name in reversed(stage.members)}.values()
     was_cold, stage.is_cold = stage.is_cold, False
     if was_cold:
-        stage.wait(_FOUNDING_S if stage.story.seeds else 0.0)
+        stage.wait(_FOUNDING_S if stage.story.seeds and stage.has_memory else 0.0)
         stage.send_all([one for name in firsts for one in stage.writes(name, "constant")])
         stage.wait(_LOOK_S)
+        stage.losses.constants_written = stage.history.tick()
     if stage.story.has_limits:  # see "A lost write returns" in the manual
         stage.clients.stray_keys = stage.cluster.stray_keys(" ".join(stage.members))
     stage.clients.is_settled = True

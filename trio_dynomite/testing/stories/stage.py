@@ -3,23 +3,32 @@
 from __future__ import annotations
 
 import random
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 from functools import partial
 from math import inf
+from types import MappingProxyType
+from typing import Literal
 
-from attrs import define, field, frozen
+from attrs import define, evolve, field, frozen
 
+from trio_dynomite.config.settings import Repair
 from trio_dynomite.testing.machine import Storage
 from trio_dynomite.testing.sim_client import REPLY_S
 from trio_dynomite.testing.sim_cluster import QUORUM, SimCluster, datacenter_of, rack_of
 from trio_dynomite.testing.stories.clients import Clients, OnEnd
-from trio_dynomite.testing.stories.history import Copy, History, Loss, Stop
+from trio_dynomite.testing.stories.history import History, Write
 from trio_dynomite.testing.stories.impacts import SEVERAL, Impact
-from trio_dynomite.testing.stories.limits import COMMIT_S, MEETING_S, Recovering, Strangers
+from trio_dynomite.testing.stories.limits import MEETING_S, Strangers
+from trio_dynomite.testing.stories.losses import Loss, Losses
 from trio_dynomite.testing.stories.story import BrokenPromiseError, Story, require
 
 Request = Callable[[OnEnd], None]
 """Sends a request."""
+_DEFAULTS = MappingProxyType(
+    {"consistency.read": QUORUM, "consistency.write": QUORUM, "repair.interval": Repair().interval}
+    | dict.fromkeys(["cluster.primaries", "homes.default"])
+)
+"""They undo the choices of `layouts.layout`, except its short timeouts."""
 
 
 @frozen
@@ -27,12 +36,12 @@ class Backup:
     """The backup of one node."""
 
     data: bytes
-    copy: Copy
+    taken: float
+    binding: Collection[Write]
+    """The writes that the cluster had to have then."""
     changes: int
     """The value of `Stage.changes` when the cluster had last settled."""
     storage: Storage
-    rack_size: int
-    """The members that have shared the slots of its rack."""
 
 
 @define(eq=False, repr=False)
@@ -43,8 +52,9 @@ class Stage:
     cluster: SimCluster
     rng: random.Random
     strangers: Strangers
-    history: History = field(init=False)
+    history: History = field(factory=History)
     clients: Clients = field(init=False)
+    losses: Losses = field(init=False)
     members: list[str] = field(factory=list)
     """The nodes that are to run in the end."""
     settled_members: list[str] = field(factory=list)
@@ -59,20 +69,16 @@ class Stage:
     full: set[str] = field(factory=set)
     wiped: set[str] = field(factory=set)
     """The nodes that were new or wiped since the cluster has last settled."""
-    lost: dict[str, float] = field(factory=dict)
-    """Those that may have lost any writes since then, with the time of the data that they have left."""
-    left: float = inf
-    """If all replicas have lost data, the time of the newest that was left. Newer backups can be put back."""
     changes: int = 0
     """How often an operator has changed the ring."""
     settled_changes: int = 0
     """The same when the cluster has last settled, or when the oldest restored backup was made."""
     backups: dict[str, dict[str, Backup]] = field(factory=dict)
     """By their label, and by node."""
-    snapshots: dict[str, Copy] = field(factory=dict)
-    recovering: Recovering = field(factory=Recovering)
+    snapshots: dict[str, float] = field(factory=dict)
+    """When each node has last written one."""
     is_cold: bool = True
-    """No node knows the cluster. Until they have met, each may be a quorum."""
+    """The cluster has yet to settle for the first time."""
     load_gap_s: float = inf
     """The time between two requests of the background load."""
     impacts: list[Impact] = field(factory=lambda: [Impact(SEVERAL)])
@@ -81,22 +87,22 @@ class Stage:
     @classmethod
     def of(cls, story: Story) -> Stage:
         """Set up the machines of a story."""
+        settings = {**(_DEFAULTS if story.has_defaults else {}), **story.settings}
         cluster = SimCluster(
-            story.nodes, seeds=story.seeds, settings=story.settings, seed=story.seed, has_core=story.has_core
+            story.nodes, seeds=story.seeds, settings=settings, seed=story.seed, has_core=story.has_core
         )
         seeds = None if story.seeds is None else story.seeds.split()
         stage = cls(story, cluster, random.Random(f"clients {story.seed}"), Strangers(cluster, seeds))
-        stage.history = History(stage.racks_of)
         may_be_evicted = story.settings.get("limits.max_memory_policy", "").startswith("allkeys")
         stage.clients = Clients(
             cluster,
             stage.history,
             stage.rng,
             may_be_evicted,
-            is_promised=lambda: not stage.is_cold,
-            has_two_racks=lambda datacenter: 2 in map(len, stage._racks(datacenter)),
+            is_promised=lambda: not (stage.is_cold and stage.has_memory),
             on_reply=stage._count,
         )
+        stage.losses = Losses(cluster, stage.clients)
         for name in cluster.nodes:
             stage.enrol(name)
         stage.settled_members = list(stage.members)
@@ -116,21 +122,27 @@ class Stage:
         self.storages[name] = storage
         self.cluster.wipe(name, storage=storage, keeps_members=True)
 
-    def racks_of(self, datacenter: str) -> tuple[frozenset[str], int]:
-        """As `History.racks_of`."""
-        before, now = self._racks(datacenter)
-        return before | now, min(len(before), len(now)) // 2 + 1
-
-    def _racks(self, datacenter: str) -> list[frozenset[str]]:
+    def racks(self, datacenter: str) -> list[frozenset[str]]:
         """Those when the cluster has last settled, and those that it is going to have."""
         return [
             frozenset([rack_of(name) for name in names if datacenter_of(name) == datacenter])
             for names in (self.settled_members, set(self.members) - self.leaving)
         ]
 
-    def require_within_limits(self, condition: object, what: str) -> None:
-        """Refuse a step after which the manual promises nothing, unless the story claims more than that."""
-        require(condition or not self.story.has_limits, what)
+    def level(self, kind: Literal["read", "write"]) -> str:
+        """The consistency level in the files."""
+        usual = QUORUM if self.story.has_defaults else "DC_ONE"
+        return str(self.story.settings.get(f"consistency.{kind}", usual))
+
+    @property
+    def has_memory(self) -> bool:
+        """Whether some nodes keep no data. Until they have met at the first start, each may be a quorum."""
+        return "memory" in self.storages.values()
+
+    @property
+    def has_strangers(self) -> bool:
+        """Whether the story keeps to the limits of `limits.py`."""
+        return self.story.has_limits and self.has_memory and not self.is_cold
 
     @property
     def stopped(self) -> list[str]:
@@ -147,40 +159,37 @@ class Stage:
     def serving(self) -> list[str]:
         """The nodes that clients may use."""
         names = [name for name in self.cluster.running if name in self.members and name not in self.paused]
-        unsafe = self.strangers.names if self.story.has_limits and not self.is_cold else set()
+        unsafe = self.strangers.names if self.has_strangers else set()
         return [name for name in names if self.cluster.accepts_clients(name) and name not in unsafe]
 
     def wait(self, seconds: float) -> None:
         """Let time pass."""
-        if self.cluster.running and self.story.has_limits:
-            self.history.give_up_lost(self.members)
-        since = self.history.tick()
         self.cluster.wait(seconds)
-        if seconds >= COMMIT_S:
-            self.recovering.committed = since
+        self._note_recovered()
         if seconds >= MEETING_S:
             self.strangers.meet(self.healthy)
-            self.recovering.meet(self.healthy, self.members, since)
-            if set(self.healthy) - self.full >= set(self.members):
-                self.history.apply_log(since)
+
+    def _note_recovered(self) -> None:
+        unaware = self.strangers.names if self.has_memory else set()
+        self.losses.note_recovered([name for name in self.members if name not in unaware], self.healthy)
 
     def start(self, names: list[str]) -> None:
         """Start nodes. Strangers that could found a cluster first meet an older node."""
-        is_early = self.story.has_limits and not self.is_cold and not self.strangers.names.isdisjoint(names)
+        is_early = self.has_strangers and not self.strangers.names.isdisjoint(names)
         must_meet = is_early and self.strangers.would_found(names, self.members)
         if must_meet:
             reachable = self.healthy
             has_contact = self.strangers.can_meet(reachable) and self.cut.isdisjoint(names)
             require(has_contact, "empty nodes must reach an older one")
+        self._excuse_destroyed()
         for name in names:
             self.cluster.start(name)
-        self.recovering.start(names, self.stopped, self.history)
         self.wait(MEETING_S if must_meet else 0.0)
 
     def end(self, names: list[str], *, is_orderly: bool, power: bool = False) -> None:
         """Stop or kill nodes, and note what their storage loses."""
+        self._note_recovered()
         for name in names:
-            storage = self.storages[name]
             if is_orderly:
                 self.cluster.resume(name)
                 self.cluster.stop(name)
@@ -188,42 +197,63 @@ class Stage:
                 self.cluster.kill(name, power=power)
             for states in (self.paused, self.drained, self.outdated):
                 states.discard(name)
-            self.recovering.stops[name] = Stop(self.history.tick(), self.recovering.committed)
-            if storage == "memory":
-                is_remembered = set(self.storages.values()) != {"memory"} and name not in self.wiped
-                self.lose(name, None, is_wiped=not is_remembered)
-            elif storage == "snapshots" and is_orderly:
-                self.snapshots[name] = self.history.copy(name)
-            elif storage == "snapshots":
-                self.lose(name, self.snapshots.get(name, Copy(0, {})))
-            elif storage == "redis" and not is_orderly:
-                self.lose(name, self.history.copy(name, is_behind=True))
+            self._note_end(name, is_orderly=is_orderly, power=power)
 
-    def lose(self, name: str, copy: Copy | None, *, is_wiped: bool = False) -> None:
-        """Note that a node has only what a copy has, or nothing."""
-        if self.story.has_limits:
-            self.history.restore(name, copy)
-            self.lost[name], self.left = 0 if copy is None else copy.taken, inf
-            if name not in self.cluster.running:
-                self.recovering.losses[name] = Loss(self.history.tick(), is_empty=copy is None)
-            self.allow_torn()
+    def unplug(self, names: list[str]) -> None:
+        """Cut the power of machines, whose nodes may have ended before."""
+        running = [name for name in names if name in self.cluster.running]
+        self.end(running, is_orderly=False, power=True)
+        for name in [name for name in names if name not in running]:
+            self.cluster.lose_power(name)
+            if self.storages[name] == "rocksdb":
+                self._note_end(name, is_orderly=False, power=True)
+
+    def _note_end(self, name: str, *, is_orderly: bool, power: bool) -> None:
+        storage, earlier = self.storages[name], self.losses.of.get(name, Loss(inf))
+        if storage == "memory":
+            is_remembered = set(self.storages.values()) != {"memory"} and name not in self.wiped
+            self.lose(name, evolve(earlier, taken=0), is_wiped=not is_remembered)
+        elif storage == "snapshots" and is_orderly:
+            self.snapshots[name] = self.history.tick()
+        elif storage == "snapshots":
+            taken = self.snapshots.get(name, 0)
+            self.lose(name, evolve(earlier, taken=taken, is_blank=earlier.is_blank or not taken))
+        elif (storage == "redis" and not is_orderly) or (storage == "rocksdb" and power):
+            self.lose(name, evolve(earlier, taken=min(earlier.taken, self.history.tick()), is_unsynced=True))
+
+    def lose(self, name: str, loss: Loss | None, *, is_wiped: bool = False) -> None:
+        """Note that the data of a node was replaced. Without a `loss`, it has all its acknowledged writes."""
+        self.losses.note(name, loss)
+        if self.cluster.running:
+            self._excuse_destroyed()
         if is_wiped:
             self.strangers.names.add(name)
             self.wiped.add(name)
-            if self.story.has_limits and self.strangers.names >= set(self.members):
-                self.is_cold = True
+            if self.has_strangers and self.strangers.names >= set(self.members):
+                self.is_cold, self.losses.constants_written = True, inf
                 self.backups.clear()  # they belong to a cluster that is no more
 
-    def change_ring(self) -> None:
-        """Note an operator's change."""
-        self.changes += 1
-        if self.story.has_limits:
-            self.allow_torn()
+    def _excuse_destroyed(self) -> None:
+        """Look at the disks after a loss. While no node runs, that waits: a backup may yet be restored."""
+        is_due, self.losses.is_new = self.losses.is_new and self.story.has_limits, False
+        for datacenter in sorted({item.datacenter for item in self.clients.items}) if is_due else ():
+            before, now = self.racks("dc1" if self.story.has_defaults else datacenter)
+            if 2 * len(self.losses.racks & (before | now)) > len(before & now):
+                owners = self._owners()
+                near = [name for name in owners if datacenter_of(name) == datacenter]
+                self.losses.excuse(datacenter, owners if self.story.has_defaults else near)
 
-    def allow_torn(self) -> None:
-        """Excuse the transactions of unknown outcome, as `docs/rare-failures.md` does."""
-        for item in self.clients.items:
-            item.may_be_torn = True
+    def _owners(self) -> list[str]:
+        """The members, and the deleted nodes that some of them still count on."""
+        knowing = [name for name in self.members if self.cluster.has_cluster_id(name)]
+        known = {name for member in knowing for name in self.cluster.ring_of(member)}
+        return [name for name in self.storages if name in self.members or name in known]
+
+    def has_witnesses(self, name: str) -> bool:
+        """Whether other racks than its own have run beside a node's present disk, and know that still."""
+        volume, others = self.losses.unmounted[name], set(self.members) - {name}
+        has_replicas = min(map(len, self.racks(datacenter_of(name)))) > 1
+        return has_replicas and volume.witnesses >= others and others.isdisjoint(self.losses.of)
 
     def send_all(self, requests: Iterable[Request]) -> list[str]:
         """Send requests at once, wait for all, and return their errors. A success is ""."""
@@ -270,5 +300,5 @@ class Stage:
 
     def _count(self, name: str, sent_s: float, error: str) -> None:
         """With fewer than three racks, a quorum survives no fault."""
-        if name in self.healthy and len(self.racks_of(datacenter_of(name))[0]) > 2:
+        if name in self.healthy and len(frozenset.union(*self.racks(datacenter_of(name)))) > 2:
             self.impacts[-1].count(error, self.cluster.now_s - sent_s)

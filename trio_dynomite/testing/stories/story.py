@@ -1,4 +1,4 @@
-"""A story as data, and the ways in which it can end early."""
+"""A story as data, and the ways in which it can fail."""
 
 from __future__ import annotations
 
@@ -33,7 +33,10 @@ class Story:
     is_cold: bool = False
     """Whether the steps begin before any node has started. The first `settle` then writes the keys."""
     has_limits: bool = False
-    """Whether the documented limits excuse a loss. Otherwise, only the step `allow-loss` does."""
+    """Whether a write may be lost with the last disk that had it, and `settle` starts nodes in any order.
+    Otherwise, only `allow-loss` and `accept-loss` excuse a loss."""
+    has_defaults: bool = False
+    """Whether levels, primaries, homes and repair are those of a file that states none."""
 
     def __str__(self) -> str:
         """Python source that checks this story."""
@@ -54,10 +57,6 @@ class BrokenPromiseError(AssertionError):
 
 class ImpossibleStepError(Exception):
     """A mistake in a story, or a step that is impossible now or that the manual forbids. It is not played."""
-
-
-class OperatorNeededError(Exception):
-    """The cluster waits for an operator, as the manual says that it may. The story ends."""
 
 
 def require(condition: object, what: str) -> None:

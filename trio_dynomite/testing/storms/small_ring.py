@@ -13,7 +13,7 @@ from trio_dynomite.storage.redis import evictions  # noqa: F401 - imported late 
 from trio_dynomite.storage.remote import unlisted  # noqa: F401 - the same
 
 with suppress(ImportError):  # rocksdict is an extra
-    from trio_dynomite.storage.rocksdb import store  # noqa: F401 - the same
+    from trio_dynomite.storage.rocksdb import backups, store  # noqa: F401 - the same
 
 FEW = 64
 _HASH_BITS = 32

@@ -105,8 +105,7 @@ def expect_members(stage: Stage, name: Node, *members: Node) -> None:
 def expect_true_status(stage: Stage, name: Node) -> None:
     """After a calm while, a node serves just the keys that its `status` calls readable."""
     cluster = stage.cluster
-    level = stage.story.settings.get("consistency.read")
-    require(level == "DC_QUORUM", 'it needs settings={"consistency.read": "DC_QUORUM"}')
+    require(stage.level("read") == "DC_QUORUM", 'it needs settings={"consistency.read": "DC_QUORUM"}')
     require(not (stage.cut or stage.outdated or stage.full), "status sees only the links of its own node")
     among([name], stage.serving, "serving")
     stage.wait(_CALM_S)

@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+from functools import partial
+from itertools import count
 from math import inf
 from typing import Literal
 
-from trio_dynomite.testing.stories.stage import Stage
+from trio_dynomite.testing.stories.clients import OnEnd
+from trio_dynomite.testing.stories.losses import BLANK, Loss, Volume
+from trio_dynomite.testing.stories.stage import Request, Stage
 from trio_dynomite.testing.stories.steps.arguments import Node, Offset
 from trio_dynomite.testing.stories.steps.names import among, known, running, stopped
 from trio_dynomite.testing.stories.story import require
@@ -19,8 +23,25 @@ def kill(stage: Stage, *names: Node) -> None:
 
 
 def unplug(stage: Stage, *names: Node) -> None:
-    """As `kill`, but what they have just sent is lost, too."""
-    stage.end(running(stage, names), is_orderly=False, power=True)
+    """Cut the power: what nodes have just sent or not synced is lost. It also strikes killed nodes."""
+    stage.unplug(known(stage, names) if names else running(stage, names))
+
+
+def unplug_at_reply(stage: Stage, through: Node, *names: Node) -> None:
+    """As `try-write` through the first node. At the moment of one of the replies, `unplug` the others."""
+    writes, chosen = stage.writes(*among([through], stage.serving, "serving")), running(stage, names)
+    replies, last = count(), stage.rng.randrange(len(writes))
+
+    def send(write: Request, on_end: OnEnd) -> None:
+        def ended(error: str) -> None:
+            if next(replies) == last:
+                stage.cluster.after(0, partial(stage.unplug, chosen))
+            on_end(error)
+
+        write(ended)
+
+    stage.send_all([partial(send, write) for write in writes])
+    stage.wait(0.0)
 
 
 def pause(stage: Stage, *names: Node) -> None:
@@ -75,7 +96,7 @@ def fill(stage: Stage, *names: Node) -> None:
     """Let RocksDB or the storage server of running nodes refuse writes."""
     chosen = running(stage, names)
     can_fill = all([stage.storages[name].endswith(("redis", "rocksdb")) for name in chosen])
-    require(can_fill, 'only storage="rocksdb", "redis" or "synced-redis" fills')
+    require(can_fill, "only RocksDB and Redis fill")
     stage.full.update(chosen)
     stage.cluster.fill_storage(" ".join(chosen))
 
@@ -92,9 +113,55 @@ def wipe(stage: Stage, *names: Node) -> None:
     require_own_seeds(stage)
     for name in chosen:
         stage.cluster.wipe(name)
-        stage.snapshots.pop(name, None)
+        _note_empty(stage, name)
+
+
+def _note_empty(stage: Stage, name: str) -> None:
+    stage.snapshots.pop(name, None)
+    stage.full.discard(name)
+    stage.lose(name, BLANK, is_wiped=True)
+
+
+def replace(stage: Stage, *names: Node) -> None:
+    """As `wipe`, but the machines are new, so they also lack `cluster.id`."""
+    chosen = stopped(stage, names)
+    others = [name for name in stage.members if name not in chosen and stage.strangers.is_seed(name)]
+    is_recorded = any(map(stage.cluster.has_cluster_id, set(others) - stage.leaving))
+    require(is_recorded or not stage.story.has_limits, "that is how a new cluster is set up")
+    wipe(stage, *chosen)
+    for name in chosen:
+        stage.cluster.lose_cluster_id(name)
+
+
+def unmount(stage: Stage, *names: Node) -> None:
+    """Let stopped nodes find empty directories, while their volumes stay intact."""
+    chosen, losses = stopped(stage, names), stage.losses
+    require(losses.unmounted.keys().isdisjoint(chosen), "it is not mounted")
+    require_own_seeds(stage)
+    for name in chosen:
+        if name in stage.full:
+            free(stage, name)
+        snapshot = stage.snapshots.get(name, 0)
+        losses.unmounted[name] = Volume(stage.history.tick(), losses.on(name), losses.of.get(name), snapshot)
+        stage.cluster.unmount(name)
+        _note_empty(stage, name)
+
+
+def mount(stage: Stage, *names: Node) -> None:
+    """Give stopped nodes those volumes back."""
+    losses = stage.losses
+    chosen = among(names, losses.unmounted.keys() - stage.cluster.running, "stopped and unmounted")
+    outdated = [name for name in chosen if losses.unmounted[name].is_outdated]
+    # Without witnesses, no node can detect this fault.
+    is_noticed = not outdated or (len(outdated) == 1 and stage.has_witnesses(outdated[0]))
+    require(is_noticed or not stage.story.has_limits, "no peer may recognize the older copy")
+    for name in chosen:
+        volume = losses.unmounted.pop(name)
+        stage.cluster.mount(name)
+        stage.snapshots[name] = volume.snapshot
         stage.full.discard(name)
-        stage.lose(name, None, is_wiped=True)
+        losses.of.pop(name, None)
+        stage.lose(name, Loss(volume.taken, is_hidden=True) if volume.is_outdated else volume.loss)
 
 
 def lose(stage: Stage, *names: Node) -> None:
@@ -107,7 +174,7 @@ def lose(stage: Stage, *names: Node) -> None:
         stage.cluster.lose_data(name)
         stage.snapshots.pop(name, None)
         stage.drained.discard(name)
-        stage.lose(name, None, is_wiped=name in stage.wiped)
+        stage.lose(name, BLANK, is_wiped=name in stage.wiped)
 
 
 def _has_server(stage: Stage, name: str) -> bool:
@@ -121,9 +188,12 @@ def may_get_data(stage: Stage, name: str) -> bool:
 
 def require_own_seeds(stage: Stage) -> None:
     """Refuse an empty node that may call the other cluster ("Two clusters with the same name merge")."""
-    hosts = {stage.strangers.hosts.get(name, name) for name in stage.members}
+    hosts = set(map(stage.strangers.host_of, stage.members))
     are_own = "other.a1" not in stage.cluster.nodes or hosts.issuperset(stage.strangers.seeds or ())
-    stage.require_within_limits(are_own, "it would join the other cluster")
+    require(are_own or not stage.story.has_limits, "it would join the other cluster")
 
 
-FAULTS = (kill, unplug, pause, resume, isolate, cut, slow, heal, reset, clock, fill, free, wipe, lose)
+FAULTS = (
+    *(kill, unplug, unplug_at_reply, pause, resume, isolate, cut, slow, heal, reset, clock, fill, free),
+    *(wipe, replace, unmount, mount, lose),
+)

@@ -5,11 +5,12 @@ from __future__ import annotations
 from functools import partial
 from typing import Literal
 
+from trio_dynomite.testing.sim_cluster import QUORUM
 from trio_dynomite.testing.stories.clients import TAGS
 from trio_dynomite.testing.stories.stage import Stage
 from trio_dynomite.testing.stories.steps.arguments import Interval, Node, Seconds
 from trio_dynomite.testing.stories.steps.names import among
-from trio_dynomite.testing.stories.story import BrokenPromiseError, OperatorNeededError
+from trio_dynomite.testing.stories.story import BrokenPromiseError
 
 ONE = "DC_ONE"
 _Kind = Literal["constant", "string", "field", "counter", "pair"]
@@ -22,7 +23,6 @@ def wait(stage: Stage, seconds: Seconds) -> None:
 
 def end(stage: Stage) -> None:
     """End the story without `settle`, because the cluster cannot recover by itself from here."""
-    raise OperatorNeededError("the story says so")
 
 
 def write(stage: Stage, name: Node = "", *kinds: _Kind) -> None:
@@ -55,7 +55,8 @@ def read(stage: Stage, *names: Node) -> None:
 def try_read(stage: Stage, *names: Node) -> None:
     """Read all keys at `DC_QUORUM`, and the constant ones at `DC_ONE`. The reads may fail."""
     chosen = among(names, stage.serving, "serving")
-    stage.send_all([one for name in chosen for one in [*stage.reads(name, ONE), *stage.reads(name)]])
+    levels = [QUORUM] if stage.losses.may_lack_constants else [ONE, QUORUM]
+    stage.send_all([one for name in chosen for level in levels for one in stage.reads(name, level)])
 
 
 def load(stage: Stage, gap_s: Interval = "0.2") -> None:

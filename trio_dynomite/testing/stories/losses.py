@@ -1,0 +1,137 @@
+"""The nodes that have lost data, and the two excuses for a lost write.
+
+1. All disks that had it were destroyed. That needs losses in most racks, before these have recovered. The
+   checker then reads the disks that are left, also those of stopped nodes and those that are not mounted.
+2. An operator has accepted the loss, and none of the nodes that the command has reached had the write.
+
+A disk has a write if it is a replica of the key, and has that record or a later acknowledged one.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping
+from math import inf
+
+from attrs import define, field, frozen
+
+from trio_dynomite.testing.machine import Stored
+from trio_dynomite.testing.sim_cluster import SimCluster, datacenter_of, rack_of
+from trio_dynomite.testing.stories.clients import Clients
+
+_PROBES = 200
+"""So many keys reach all ranges of a story's cluster."""
+
+
+@frozen
+class Loss:
+    """A node may lack writes that it has acknowledged."""
+
+    taken: float
+    """The time of the data that it has left; 0 if it has none."""
+    is_blank: bool = False
+    """It has lost all its data, and cannot know how."""
+    is_unsynced: bool = False
+    """It has lost what it had not synced."""
+    is_hidden: bool = False
+    """Only its peers can tell it."""
+
+
+BLANK = Loss(0, is_blank=True)
+
+
+@define(eq=False)
+class Volume:
+    """A node's disk while it is not mounted."""
+
+    taken: float
+    stored: Mapping[str, Stored]
+    loss: Loss | None
+    snapshot: float
+    is_outdated: bool = False
+    """The node has gone on with another disk, so this one is only an older copy."""
+    witnesses: set[str] = field(factory=set)
+    """The nodes that have run beside that other disk, and have lost no data since."""
+
+
+@define(eq=False, repr=False)
+class Losses:
+    """Those of one story."""
+
+    cluster: SimCluster
+    clients: Clients
+    of: dict[str, Loss] = field(factory=dict)
+    """The nodes that have not recovered."""
+    is_new: bool = False
+    """Whether data was replaced since the disks were read."""
+    unmounted: dict[str, Volume] = field(factory=dict)
+    groups: set[frozenset[str]] = field(factory=set)
+    """The replicas of each range in each datacenter, when the cluster has last settled."""
+    accepted: float = 0
+    """When an operator has last accepted a loss."""
+    outlived: set[str] = field(factory=set)
+    """The nodes that have got a copy from before that. Their peers may refuse them."""
+    constants_written: float = inf
+
+    @property
+    def racks(self) -> set[str]:
+        """Those of the nodes that have not recovered."""
+        return set(map(rack_of, self.of))
+
+    @property
+    def may_lack_constants(self) -> bool:
+        """Whether a node has data from before the constant keys, which it may serve at `DC_ONE`."""
+        return any([one.is_unsynced or 0 < one.taken < self.constants_written for one in self.of.values()])
+
+    def note(self, name: str, loss: Loss | None) -> None:
+        """Note that the data of a node was replaced."""
+        self.is_new = True
+        for volume in self.unmounted.values():
+            volume.witnesses.discard(name)
+        if loss is not None:
+            self.of[name] = loss
+            self.clients.history.bring_back(0 if loss.is_unsynced else loss.taken)
+            if 0 < loss.taken < self.accepted:
+                self.outlived.add(name)
+            elif not loss.taken:
+                self.outlived.discard(name)
+
+    def note_recovered(self, names: Iterable[str], healthy: Collection[str]) -> None:
+        """Take these nodes at their word: from now on, a write that they lack is not excused."""
+        for name in filter(self.cluster.serves_quorums, names):
+            if name in self.of and not self.of[name].is_hidden:
+                del self.of[name]
+            if (volume := self.unmounted.get(name)) is not None:
+                volume.is_outdated = True
+                volume.witnesses.update(
+                    filter(self.cluster.serves_quorums, healthy) if name in healthy else ()
+                )
+
+    def note_settled(self, members: Collection[str]) -> None:
+        """Note that all members have all data."""
+        self.of.clear()
+        self.outlived.clear()
+        firsts = {datacenter_of(name): name for name in members}.values()
+        self.groups = {
+            frozenset(self.cluster.replicas(name, str(at))) for name in firsts for at in range(_PROBES)
+        }
+
+    def on(self, name: str) -> dict[str, Stored]:
+        """What a node has of the clients' items."""
+        return self.cluster.stored(name, [place for item in self.clients.items for place in item.places])
+
+    def excuse(self, datacenter: str, owners: Collection[str]) -> None:
+        """Excuse the writes of a datacenter's clients that are on no disk of these nodes."""
+        absent = [one for name, one in self.unmounted.items() if name in owners and not one.is_outdated]
+        disks = [*map(self.on, owners), *[one.stored for one in absent]]
+        for item in self.clients.items:
+            if item.datacenter == datacenter:
+                item.keep_only(disks)
+
+    def accept(self, reached: Collection[str]) -> None:
+        """Excuse the writes that none of the nodes has that an operator's command has reached."""
+        disks = list(map(self.on, reached))
+        for item in self.clients.items:
+            item.keep_only(disks)
+        self.accepted = self.clients.history.tick()
+        for name in self.unmounted.keys() & reached:
+            self.unmounted[name].is_outdated = True
