@@ -8,6 +8,8 @@ ensure it, and `tests/properties/test_failover_model.py` shows that each is need
 2. None of the primary's own writes is under way.
 3. A replica helps no other primary while this one may rely on its lease (`cluster/liveness/grants.py`).
 
+A majority must count for quorums, too: replicas that have lost writes agree without having them.
+
 Otherwise, the read compares digests. It always does with several datacenters, at the SAFE levels, and with a
 storage server, which can lose keys unnoticed.
 """
@@ -22,6 +24,7 @@ from typing import TYPE_CHECKING
 from attrs import define, field
 
 from trio_dynomite.cluster.liveness.grants import READ_LEASE_S
+from trio_dynomite.model import Level
 from trio_dynomite.protocol.frames import Ability, Condition
 
 if TYPE_CHECKING:
@@ -51,6 +54,8 @@ class LeasedReads:
     def until_s(self, replica_set: ReplicaSet) -> float:
         """Return the monotonic time until which they do, unless anything changes; -inf if they do not."""
         if not (replica_set.is_ready and replica_set.has_quorum_frames) or replica_set.batch.effects:
+            return -inf
+        if replica_set.read_shortfall[Level.DC_QUORUM]:
             return -inf
         roster, store = self.roster, self.roster.store
         is_replicated = roster.own.flags & _ONLY_QUORUMS or replica_set.sent.acks >= replica_set.others_needed
