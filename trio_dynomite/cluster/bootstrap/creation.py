@@ -86,7 +86,8 @@ class Creation:
         return self.identity.is_durable and self.roster.store.capabilities.is_scannable
 
     @property
-    def _is_cache(self) -> bool:
+    def is_cache(self) -> bool:
+        """Whether no member keeps data that another could copy."""
         can_copy = self.roster.store.capabilities.is_scannable
         return not (can_copy and any(map(self.members.stored.keeps_data, self.members.table.known)))
 
@@ -102,17 +103,18 @@ class Creation:
         unmet = [joined(*seed) for seed in discovery.unmet_seeds]
         return sorted(stopped + unmet) + ["the list of seeds"] * discovery.lacks_list
 
-    def _why_wait(self) -> str:
+    @property
+    def why_wait(self) -> str:
         """Rules 1 and 3, as far as they are about the nodes that this one knows."""
         discovery, absent = self.members.discovery, self._absent()
         answering = [peer for peer in self.roster.peers.values() if peer.is_up]
-        if absent and not (self._is_cache and discovery.may_go_on_with(len(answering))):
+        if absent and not (self.is_cache and discovery.may_go_on_with(len(answering))):
             return f"no answer has come from {', '.join(absent)}"
         return "a running cluster may yet call" if discovery.may_be_called else ""
 
     def _why_not_by_itself(self) -> str:
-        """Rule 2."""
-        if self._is_cache:
+        """Rule 2. An empty founder is in a creation that a crash has interrupted."""
+        if self.is_cache or self.identity.is_founder:
             return ""
         if self.identity.founders or self.members.discovery.has_had_data:
             return f"{self.identity.name} has been in a cluster"
@@ -122,28 +124,35 @@ class Creation:
         table = self.members.table
         ring_digest = 0 if table.has_seeds else self.roster.own.ring.digest
         members = sorted(self.roster.own.ring.nodes)
-        why = self._why_wait(), self._why_not_by_itself()
+        why = self.why_wait, self._why_not_by_itself()
         has_ring = table.data_ring.ring is not None
         return Founder(self.identity.data, members, ring_digest, self._is_empty, has_ring, *why)
 
     @property
     def obstacle(self) -> str:
         """Why an empty node that has met no cluster does not create one, and how to go on; else ""."""
-        if not self._is_empty or (self.identity.founders and not self._is_cache):
+        if not self._is_empty:
             return ""
-        waits, forbids = self._why_wait(), self._why_not_by_itself()
+        waits, forbids = self.why_wait, self._why_not_by_itself()
+        if self.is_cache:
+            return "" if self.members.table.is_introduced else f"joining: {waits or self._why_not_yet}"
+        if self.identity.founders or self.members.discovery.has_had_data:
+            return ""
         if forbids:
             return (
                 f"{FORBIDDEN} {forbids}{waits and f', and {waits}'}. Mount the data, or start the"
                 " nodes that have it. To begin an empty cluster, run `trio-dynomite create`"
             )
-        reason = waits or self._refusal or f"{self._first} has not created it yet"
-        return f"{INCOMPLETE}: {reason}"
+        return f"{INCOMPLETE}: {waits or self._why_not_yet}"
+
+    @property
+    def _why_not_yet(self) -> str:
+        return self._refusal or f"{self._first} has not created the cluster yet"
 
     @property
     def needs_operator(self) -> bool:
         """Whether somebody must start a node or run a command to end the `obstacle`."""
-        return not self._is_cache and bool(self._absent() or self._why_not_by_itself())
+        return not self.is_cache and bool(self._absent() or self._why_not_by_itself())
 
     # Creating
 
@@ -155,10 +164,11 @@ class Creation:
         """Try to create the cluster, if this is its first node."""
         now_s, table = self.roster.turn.mono_s, self.members.table
         lacks_id = not self.identity.founders and (self._keeps_data or bool(self.roster.peers))
-        lacks_ring = not table.is_introduced and self._is_cache and not table.does_any_serve
+        has_ring = table.is_introduced or table.does_any_serve
+        lacks_ring = not has_ring and (self.is_cache or self.identity.is_founder)
         if not (lacks_id or lacks_ring) or self._is_asking or now_s < self._next_s:
             return
-        if self._first == self.identity.name and not self._why_wait():
+        if self._first == self.identity.name and not self.why_wait:
             self._is_asking, self._next_s = True, now_s + _ASK_S
             self.create(self._tried, is_command=False)
 

@@ -93,7 +93,8 @@ class InitialSync:
             self._log_progress()
             self._try_to_finish()
         elif self._is_time:
-            self._wait(self.creation.obstacle or f"no member that serves has answered; {OR_ACCEPT}")
+            silence = self.creation.why_wait or "no member that serves has answered"
+            self._wait(self.creation.obstacle or f"{silence}; {OR_ACCEPT}")
 
     def _explain_creation(self) -> None:
         """Say early why there is no cluster: whoever has started the node is probably watching."""
@@ -164,9 +165,10 @@ class InitialSync:
     def _has_earned(self, missing: list[Missing]) -> bool:
         """Whether this disk is the first to have these ranges for its member: by the creation, or by a move.
 
-        Otherwise, the member may have acknowledged writes of them with another disk."""
+        Otherwise, the member may have acknowledged writes of them with another disk. A cache has none: it
+        has lost writes only if a peer knows an earlier run."""
         if self.data_ring.ring is None:
-            return self.identity.is_founder
+            return self.identity.is_founder or self.creation.is_cache
         share = self.members.cluster_map.share(self.roster.node.name)
         return bool(missing) and share is not None and share.previous != share.tokens
 

@@ -52,12 +52,12 @@ class Obstacles:
 
         One that hangs or refuses this node has started before, and may have data."""
         roster = self.roster
-        if roster.store.start.other_data or any(
-            map(self.members.stored.keeps_data, self.members.table.known)
-        ):
+        if self.data_ring.ring or self.sources.withheld or roster.store.start.other_data:
+            return False
+        if any(map(self.members.stored.keeps_data, self.members.table.known)):
             return False
         silent = {peer for peer in roster.peers.values() if not peer.is_up and self.detector.may_run(peer)}
-        if self.data_ring.ring or any([peer.presence.hangs or peer.identity.refusal for peer in silent]):
+        if any([peer.presence.hangs or peer.identity.refusal for peer in silent]):
             return False
         names = {peer.name for peer in silent}
         return all([2 * len(part.replicas & names) <= len(part.replicas) for part in self._missing])

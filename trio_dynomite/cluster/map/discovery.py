@@ -114,7 +114,7 @@ class Discovery:
             self.seeds.refused(address, reason)
             return reason
         self.seeds.refusals.pop(address, None)
-        if not self.table.may_be_owner and (self.table.does_any_serve or self.has_had_data):
+        if not self.table.may_be_owner and (self.table.does_any_serve or self._has_members):
             self.introduce("a seed sent the members")
         return None
 
@@ -152,7 +152,7 @@ class Discovery:
             self.exchanges.exchange(serving)
         elif serving is not None:
             self.introduce("a serving node sent the members")
-        elif self.has_had_data and not self.founding.waits_for_owners and (how := self._how_without_seeds()):
+        elif self._has_members and not self.founding.waits_for_owners and (how := self._how_without_seeds()):
             self.introduce(how)
 
     def _how_without_seeds(self) -> str:
@@ -183,6 +183,12 @@ class Discovery:
             is_durable and store.capabilities.is_scannable and not self.roster.own.data.is_other_disk
         )
         return self.data_ring.ring is not None or store.start.has_lost_data or is_own_disk
+
+    @property
+    def _has_members(self) -> bool:
+        """Rule 3. If the data is lost, only the cluster's id shows that the members have outlasted it."""
+        is_blank = self.data_ring.ring is None and self.roster.store.start.has_lost_data
+        return bool(self.stored.identity.founders) if is_blank else self.has_had_data
 
     @property
     def _is_last(self) -> bool:
