@@ -76,7 +76,7 @@ class Cluster:
         self.data_ring = DataRing(roster.node.name)
         self.sources = Sources(self.data_ring)
         self.horizons = Horizons(roster, self.runs, Collector(roster.store, roster.turn), self.keep)
-        self.partitions = Partitions(roster, self.horizons.late_until, self.keep)
+        self.partitions = Partitions(roster, self.keep)
         self.conflicts = self.partitions.conflicts
         self.delivery = Delivery(roster, self.identity)
         roster.replica.on_offer_taken = self.delivery.count

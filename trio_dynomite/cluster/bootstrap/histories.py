@@ -45,8 +45,6 @@ class Histories:
         if history.heard_ms and roster.is_far(peer):
             self.conflicts.last_heard_by(peer.node.id, history.heard_ms)
         self.runs.hear(peer.name, history)
-        for node, began_ms in self.runs.wiped(roster.node, peer.node, history):
-            self.conflicts.wiped(node, began_ms)
         if self.runs.stored([peer.name]) != before:
             self.keep()
         if history.saw_later_run:

@@ -5,7 +5,7 @@ has met has gone back in time: it is RECOVERING (`replica_state.py`). If an oper
 it cannot return: the cluster would take its keys for deleted, and they would be lost a second time.
 """
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Mapping
 from typing import Any
 
 from attrs import define, field
@@ -17,14 +17,10 @@ _RUNS_MAX = 100
 """How many of its starts a node remembers."""
 
 
-def _began_empty(runs_ms: Sequence[int]) -> bool:
-    return len(runs_ms) > 1 and not runs_ms[0]
-
-
 def was_wiped_without(own: Mapping[str, Any], other: Mapping[str, Any]) -> bool:
     """Whether, by two stored identities, the other node knows only a run from before this data began."""
     runs_ms, met_ms = own.get("runs_ms", []), other.get("peers_started_ms", {}).get(own.get("node"), 0)
-    is_new = _began_empty(runs_ms) and 0 < met_ms < runs_ms[1]
+    is_new = len(runs_ms) > 1 and not runs_ms[0] and 0 < met_ms < runs_ms[1]
     return is_new and other.get("node") not in own.get("peers_started_ms", {})
 
 
@@ -108,11 +104,3 @@ class Runs:
             self.were_recovering.add(name)
         if history.saw_later_run:
             self.saw_later_run.add(name)
-
-    def wiped(self, own: Node, peer: Node, history: History) -> list[tuple[Node, int]]:
-        """Which of the two have lost their data, by a history that was heard, and when they began anew."""
-        both = (
-            (own, self._runs_ms, history.saw_later_run),
-            (peer, history.runs_ms, peer.name in self._lost_ms),
-        )
-        return [(node, runs[1]) for node, runs, has_lost in both if has_lost and _began_empty(runs)]

@@ -12,9 +12,6 @@ Versions have no history. But the node that made one of the writes can tell in t
 * It meets a version of another node, and both were written while the two nodes were not connected.
 * It meets the tombstone of an expiry, and has kept the key or field alive beyond that time.
 
-A wiped node that served alone has built on none of the older versions. It and the peers that knew it can tell
-that, whoever wrote these.
-
 So the count is a sign of conflicts, not the number of lost elements. A write can also come twice, or have
 reached the node that made the second through another replica. That is not counted between nodes of one
 datacenter that have written only at the quorum levels.
@@ -84,12 +81,8 @@ class Conflicts:
     """Whether this node and the one with this id cannot have acknowledged concurrent writes."""
     had_minority: Callable[[int], bool] = lambda node: True
     """Whether this node or the one with this id has `Condition.WAS_ALONE`."""
-    alone_until: Callable[[str], int] = lambda name: 0
-    """The timestamp until which a member knew no other (`recovery/horizon.py`)."""
     keep: Callable[[], None] = lambda: None
     """Called when `stored` has changed."""
-    _wiped: dict[int, tuple[str, int]] = field(factory=dict)
-    """By node id: its name, and the milliseconds at which it began anew without its data."""
     _apart: dict[int, tuple[int, int | None]] = field(factory=dict)
     """By node id: the milliseconds from and until which it was last disconnected; None: it still is."""
     _relayed: set[int] = field(factory=set)
@@ -157,10 +150,6 @@ class Conflicts:
         if has_relay:
             self._relayed.add(node)
 
-    def wiped(self, node: Node, began_ms: int) -> None:
-        """Note when a node, which may be this one, began anew without its data."""
-        self._wiped[node.id] = node.name, began_ms
-
     def missed(self, key: bytes, clock: int, patch: list[Any]) -> None:
         """Note a patch that a replica has missed."""
         if patch[1] in (b"append", b"setrange"):
@@ -191,17 +180,14 @@ class Conflicts:
 
     def check_record(self, key: bytes, record: Record, other: Record) -> None:
         """Check another replica's record before it is merged into `record`."""
-        if not (self._apart or self._wiped or self._far):
+        if not (self._apart or self._far):
             return
         mine, theirs = _written_at(record), _written_at(other)
         self.arrived(theirs)
         if self._is_ended_early(record, other):
             self._found(key, theirs)
             return
-        if self._was_alone(mine, theirs) or self._was_alone(theirs, mine):
-            if record[VALUE] is None or other[VALUE] is None:
-                return
-        elif (
+        if (
             mine & NODE_MASK != self.clock.node
             or not self._were_apart(mine, theirs)
             or self.are_in_order(theirs & NODE_MASK)
@@ -243,14 +229,6 @@ class Conflicts:
             for node, (since_ms, _) in self._apart.items()
             if not self.are_in_order(node)
         )
-
-    def _was_alone(self, stamp: int, other: int) -> bool:
-        """Whether a wiped node made the first write while it was alone, and cannot have seen the other."""
-        if (wiped := self._wiped.get(stamp & NODE_MASK)) is None:
-            return False
-        name, began_ms = wiped
-        is_unseen = milliseconds(other) < began_ms or other & NODE_MASK != stamp & NODE_MASK
-        return is_unseen and began_ms <= milliseconds(stamp) and max(stamp, other) <= self.alone_until(name)
 
     def _were_apart(self, mine: int, theirs: int) -> bool:
         """Whether both writes were made while this node and the other one were not connected."""

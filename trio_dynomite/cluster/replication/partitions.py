@@ -25,8 +25,6 @@ class Partitions:
 
     roster: Roster
     conflicts: Conflicts = field(init=False)
-    late_until: Callable[[str], int]
-    """As in `Horizons`."""
     keep: Callable[[], None]
     """Stores what `stored` returns."""
 
@@ -38,7 +36,6 @@ class Partitions:
             roster.log,
             are_in_order=roster.are_in_order,
             had_minority=self._had_minority,
-            alone_until=self.late_until,
             keep=lambda: self.keep() if roster.has_served else None,  # the initial sync ends with that
         )
         roster.store.on_effect, roster.store.on_record = conflicts.check_effect, conflicts.check_record
