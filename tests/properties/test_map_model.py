@@ -9,8 +9,7 @@ backup, or be away and return.
 Left out are votes, forced epochs, deletions, snapshots, cold starts and cuts of single links. Writes and
 syncs are single steps, so none is unresolved (`test_failover_model.py`). Nodes know their peers' states at
 once, always notice lost data, and agree on the ring within `timeouts.warm_up` if they are connected. LAGGING
-only orders the primaries, so nothing here depends on it. A replacement has a loss or an absence, but not
-both: that can miss a write (`docs/rare-failures.md`).
+only orders the primaries, so nothing here depends on it.
 
 `MODEL_SIZE=3` searches two writes instead of one, and also replaces nodes of two racks together.
 """
@@ -306,6 +305,8 @@ class Model:
         for ring in state.rings[state.rings.index(node.ring) + 1 :] if node.name != state.away else ():
             missing = ALL_SLOTS if node.name in ring and not node.holds else ()
             data = node.data.ring_changed(missing, {0} if missing else set(), is_serving=node.serves)
+            if missing and data.has_recovered:
+                data = data.lost_writes().judged("it has got slots", will_count_soon=True)
             after = state.with_node(
                 node,
                 ring=ring,
@@ -336,7 +337,8 @@ class Model:
         is_replica = node.name in node.ring
         holders = node.ring.union(*node.joint_quorums) if node.serves else names(state.nodes)
         holders |= ring_of(state.cluster_map, PREVIOUS) if node.data.is_recovering else NOBODY
-        holders = (node.ring if self.without == PREVIOUS_OWNERS else holders) if is_replica else NOBODY
+        reads = is_replica or (node.data.is_recovering and node.name in ring_of(state.cluster_map, PREVIOUS))
+        holders = (node.ring if self.without == PREVIOUS_OWNERS else holders) if reads else NOBODY
         read = [one for one in state.up() if one.name in holders]
         is_missing = is_replica and node.data.of(ALL_SLOTS) is RangeState.MISSING
         if any(one.ring != node.ring for one in read) or (is_missing and self.without != SOURCE):
@@ -346,7 +348,7 @@ class Model:
             unsure = members - names(state.up()) | {node.name}
             rings = [one for one in (node.ring, ring_of(state.cluster_map, PREVIOUS)) if node.name in one]
             waits = any(is_majority(unsure, one) for one in rings) and self.without != RECOVER
-            data = data if waits else data.recovered(were_most_recovering=False)
+            data = data if waits else data.recovered(with_loss=False)
             data = data.judged("it may have lost writes" if waits else None, will_count_soon=False)
         after = node._replace(data=data, writes=writes_of([node, *read]), holds=node.holds or is_replica)
         moved = [one.name for one in state.up() if one.ring == node.ring and (one.counts or one is node)]
@@ -392,7 +394,12 @@ def test_a_move_keeps_all_writes_and_ends(scenario: str, faults: str) -> None:
 
 
 @pytest.mark.parametrize(
-    ("scenario", "faults"), [("forget with an heir", "absence"), ("remove a rack", "loss absence")]
+    ("scenario", "faults"),
+    [
+        ("forget with an heir", "absence"),
+        ("remove a rack", "loss absence"),
+        pytest.param("replace", "loss absence", marks=pytest.mark.thorough),
+    ],
 )
 def test_a_move_keeps_a_write_whose_two_replicas_fail(scenario: str, faults: str) -> None:
     Model(scenario, faults).explore()

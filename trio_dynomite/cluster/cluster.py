@@ -97,10 +97,12 @@ class Cluster:
 
     def _make_bootstrap(self) -> None:
         roster, members, sources = self.roster, self.members, self.sources
-        runs, keep = self.runs, self.keep
+        runs, epochs, keep = self.runs, members.epochs, self.keep
         who, data = (roster, self.identity, members), (self.data_ring, sources)
         self.losses = losses = Losses(roster, self.detector, sources)
-        self.syncs = Syncs(roster, sources, self.horizons, lambda: members.epochs.knows_previous_owners)
+        self.syncs = Syncs(
+            roster, sources, self.horizons, lambda: epochs.knows_previous_owners, epochs.previous_slots
+        )
         self.choices = Choices(roster, members.table, keep)
         self.stored = StoredState(*who, *data, runs, self.horizons, self.partitions, self.choices)
         self.creation, self.recognition = Creation(*who, keep), Recognition(*who, sources, runs)

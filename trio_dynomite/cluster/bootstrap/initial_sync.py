@@ -18,7 +18,7 @@ from trio_dynomite.cluster.bootstrap.recognition import Recognition
 from trio_dynomite.cluster.identity import Identity
 from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.cluster.map.members import Members
-from trio_dynomite.cluster.recovery.data_ring import DataRing, Missing
+from trio_dynomite.cluster.recovery.data_ring import DataRing
 from trio_dynomite.cluster.recovery.sources import Sources
 from trio_dynomite.cluster.recovery.syncs import Syncs
 from trio_dynomite.cluster.recovery.unsaved import Unsaved
@@ -69,6 +69,12 @@ class InitialSync:
         if slots != held or has_new_replicas or own.fitness.lacks_data:
             is_serving = roster.has_served and roster.store.capabilities.is_scannable
             own.data = own.data.ring_changed(missing, slots - held, is_serving=is_serving)
+            is_suspect = own.data.is_other_disk or own.data.has_recovered
+            if is_serving and is_suspect and missing and not self._is_first_in_move:
+                # Peers may remember the former disk's copy, and would not wait for this one's.
+                own.data = own.data.lost_writes().judged(
+                    "needs the slots that it has got", will_count_soon=True
+                )
         self.begin()
 
     def peer_back(self, peer: Peer) -> None:
@@ -112,7 +118,7 @@ class InitialSync:
         roster = self.roster
         unheard = [peer for peer in roster.peers.values() if self._may_know(peer)]
         if self.members.epochs.knows_previous_owners:
-            unheard = roster.coordinator.table.needed_among(unheard, self.sources.read)
+            unheard = roster.coordinator.table.needed_among(unheard, set(self.sources.read))
         elif not roster.own.ring.nodes[roster.node.name].tokens and any(
             [peer.sync.synced for peer in roster.awake]
         ):
@@ -140,9 +146,11 @@ class InitialSync:
         roster, own, data_ring = self.roster, self.roster.own, self.data_ring
         own.data, self.waits_for = own.data.completed(), ""
         missing, before = data_ring.missing(own.ring), data_ring.ring
-        if self._has_earned(missing):
+        # A cache has no other disk: it has lost writes only if a peer knows an earlier run.
+        is_first = self.identity.is_founder or self.creation.is_cache
+        if is_first if before is None else missing and self._is_first_in_move:
             own.data = own.data.on_disk(is_other=own.data.is_other_disk and own.data.is_recovering)
-        elif missing:
+        elif missing or (before is None and self.members.epochs.previous_slots()):
             own.data = own.data.lost_writes()
         if not roster.has_served:
             self.partitions.note_minority()
@@ -162,15 +170,13 @@ class InitialSync:
             roster.coordinator.failover.replica_sets_changed()
             roster.report_state()
 
-    def _has_earned(self, missing: list[Missing]) -> bool:
-        """Whether this disk is the first to have these ranges for its member: by the creation, or by a move.
+    @property
+    def _is_first_in_move(self) -> bool:
+        """Whether a move gives this disk its new slots, so that no other has had them under the same name.
 
-        Otherwise, the member may have acknowledged writes of them with another disk. A cache has none: it
-        has lost writes only if a peer knows an earlier run."""
-        if self.data_ring.ring is None:
-            return self.identity.is_founder or self.creation.is_cache
+        A node that has recovered may have done so in an outdated ring, after its former disk had moved."""
         share = self.members.cluster_map.share(self.roster.node.name)
-        return bool(missing) and share is not None and share.previous != share.tokens
+        return share is not None and share.previous != share.tokens and not self.roster.own.data.has_recovered
 
     def _note_saved(self, syncs: int) -> None:
         self.data_ring.note_saved(syncs)

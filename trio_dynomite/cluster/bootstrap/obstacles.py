@@ -64,7 +64,7 @@ class Obstacles:
 
     def _why_missing(self, part: Missing) -> str:
         withholding = self.sources.withholding(part) & self.roster.peers.keys()
-        read = self.sources.read - withholding
+        read = self.sources.read.keys() - withholding
         replicas = [self.roster.peers[name] for name in sorted(part.replicas)]
         if any([peer.name in read and peer.is_open and peer.reported.fitness.is_source for peer in replicas]):
             return ""

@@ -21,8 +21,6 @@ from trio_dynomite.cluster.recovery.runs import Runs
 from trio_dynomite.cluster.recovery.sources import Sources
 from trio_dynomite.cluster.recovery.unsaved import Unsaved
 from trio_dynomite.cluster.roster import Roster
-from trio_dynomite.topology.cluster_map import PREVIOUS
-from trio_dynomite.topology.ring import Ring
 
 _UNMET_SEEDS = (
     "needs the other nodes of cluster.seeds, which may have data that this restored node lacks: start them,"
@@ -81,8 +79,8 @@ class QuorumCheck:
         if not roster.store.capabilities.is_scannable:
             return ""
         # An unresolved write may cover the one that this node has lost.
-        read = sources.was_read.keys() - sources.withheld.keys() | set(connected)
-        whole = {name for name in read if sources.was_read.get(name) or self._is_whole(name, connected)}
+        read = sources.read.keys() - sources.withheld.keys() | set(connected)
+        whole = {name for name in read if sources.read.get(name) or self._is_whole(name, connected)}
         doubtful: set[str] = set()
         for group in roster.groups_in(roster.node.datacenter) | self._previous_groups():
             names = set(group) - sources.forgotten
@@ -95,12 +93,12 @@ class QuorumCheck:
         return name in connected and self.roster.peers[name].counts_for_quorums
 
     def _previous_groups(self) -> set[tuple[str, ...]]:
-        """Like `Roster.groups_in`, before a switch whose new owners have yet to take over."""
-        table, cluster_map = self.members.table, self.members.cluster_map
-        if all([share.previous == share.tokens for share in cluster_map.shares]):
-            return set()
-        previous = Ring.of(table.known_map.nodes(table.known, PREVIOUS), self.roster.own.ring.partitioner)
-        return {part.placement.in_datacenter(self.roster.node.datacenter) for part in previous.ranges}
+        ring = self.members.epochs.ring_in_switch
+        return (
+            {part.placement.in_datacenter(self.roster.node.datacenter) for part in ring.ranges}
+            if ring
+            else set()
+        )
 
     # The ring
 

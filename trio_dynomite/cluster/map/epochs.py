@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING
 from attrs import define
 from msgspec.structs import replace
 
+from trio_dynomite.cluster.recovery.data_ring import slots_of
 from trio_dynomite.model import Node, NodeState
 from trio_dynomite.topology.changes import forget
 from trio_dynomite.topology.cluster_map import PREVIOUS, ClusterMap
@@ -123,6 +124,20 @@ class Epochs:
     def knows_previous_owners(self) -> bool:
         """Whether only the present and previous nodes of this node's replica sets can have its keys."""
         return self.table.known_map.is_voted and self.roster.own.state is NodeState.NORMAL
+
+    @property
+    def ring_in_switch(self) -> Ring | None:
+        """The ring before a switch whose new owners have yet to take over."""
+        table = self.table
+        if all([share.previous == share.tokens for share in table.known_map.cluster_map.shares]):
+            return None
+        return Ring.of(table.known_map.nodes(table.known, PREVIOUS), self.roster.own.ring.partitioner)
+
+    def previous_slots(self) -> set[int]:
+        """Return this node's slots in that ring. Their new owners count on the writes that it has of them."""
+        ring = self.ring_in_switch
+        spans = () if ring is None else slots_of(self.roster.node.name, ring)
+        return {slot for first, last in spans for slot in range(first, last + 1)}
 
     def ring_before(self, ring: Ring) -> Ring | None:
         """Return the ring that the cluster had before `ring`, which this node is about to adopt.

@@ -31,10 +31,11 @@ def ranges_of(ring: Ring) -> tuple[PreviousRange, ...]:
 
 def has_other_slots(stored: Mapping[str, Any], name: str, ring: Ring) -> bool:
     """Whether a ring gives a node other slots than those of a stored `DataRing`."""
-    return "ring" in stored and _slots_of(stored["owner"], _ring_of(stored, ring)) != _slots_of(name, ring)
+    return "ring" in stored and slots_of(stored["owner"], _ring_of(stored, ring)) != slots_of(name, ring)
 
 
-def _slots_of(name: str, ring: Ring) -> Spans:
+def slots_of(name: str, ring: Ring) -> Spans:
+    """The slots of which a node is a replica."""
     return union([(slots[0], slots[-1]) for slots, names in _holders(ranges_of(ring)) if name in names])
 
 
@@ -102,7 +103,7 @@ class DataRing:
             self.previous_ring = self.ring
             self.may_predate_moves = store.start.may_lack_writes or stored.get("may_predate_moves", False)
             self.may_predate_moves |= self.owner == self.me and self.syncs < self.saved_syncs
-            self.held = union(stored.get("held", _slots_of(self.owner, self.ring)))
+            self.held = union(stored.get("held", slots_of(self.owner, self.ring)))
 
     def remember(self, lost: Ring | None) -> None:
         """Note the ring of data that was lost, if it is known."""
@@ -132,7 +133,7 @@ class DataRing:
         """Note that the data has all of this node's ranges in `ring`."""
         self.syncs = max(self.syncs, self.saved_syncs) + 1
         self.owner, self.ring, self._missing = self.me, ring, None
-        self.held = union(self.held + _slots_of(self.me, ring))
+        self.held = union(self.held + slots_of(self.me, ring))
 
     def note_saved(self, syncs: int) -> None:
         """Note that the slots of this initial sync have reached the disk."""

@@ -19,10 +19,9 @@ class Sources:
     """What one node knows of its sources. Only these methods change it."""
 
     data_ring: DataRing
-    read: set[str] = field(factory=set)
-    """Peers that this node has copied from since its ring last changed."""
-    was_read: dict[str, bool] = field(factory=dict)
-    """Those of this whole run, and whether each was **whole**: it had all writes that it has acknowledged."""
+    read: dict[str, bool] = field(factory=dict)
+    """Peers that this node has copied from since its ring last changed, and whether each was **whole**: it
+    had all writes that it has acknowledged."""
     withheld: dict[str, set[int]] = field(factory=dict)
     """For some of them, the slots that they have not sent completely, because of unresolved writes."""
     empty: set[str] = field(factory=set)
@@ -44,15 +43,14 @@ class Sources:
 
     def note_read(self, name: str, withheld: set[int], *, is_behind: bool) -> None:
         """Note a complete sync with a peer."""
-        self.read.add(name)
-        self.was_read[name] = self.was_read.get(name, False) or not (is_behind or name in self.empty)
+        self.read[name] = self.read.get(name, False) or not (is_behind or name in self.empty)
         self.withheld.pop(name, None)
         if withheld:
             self.withheld[name] = withheld
 
     def read_again(self, name: str) -> None:
         """Let a peer count as unread."""
-        self.read.discard(name)
+        self.read.pop(name, None)
 
     def ring_changed(self) -> None:
         """Let all peers count as unread."""

@@ -35,7 +35,8 @@ class Syncs:
     sources: Sources
     horizons: Horizons
     knows_previous_owners: Callable[[], bool]
-    """As in `cluster/map/epochs.py`."""
+    previous_slots: Callable[[], set[int]]
+    """Both as in `cluster/map/epochs.py`."""
     under_way: dict[str, Sync] = field(factory=dict)
     """By the name of the peer."""
     _again_s: float = 0.0
@@ -166,8 +167,8 @@ class Syncs:
         """Read the missing slots from a peer, whichever primaries it accepts."""
         roster, ring_digest = self.roster, self.roster.own.ring.digest
         slots = {slot for part in self.sources.data_ring.missing(roster.own.ring) for slot in part.slots}
-        if roster.own.data.is_recovering:  # the peer will count as read
-            slots |= roster.replica.own_slots()
+        if self._may_have_lost_writes:  # the peer will count as read
+            slots |= roster.replica.own_slots() | self.previous_slots()
         roster.own.data = roster.own.data.outdated(slots)  # keys may have been deleted while it was down
 
         def done(complete: bool) -> None:
@@ -204,6 +205,10 @@ class Syncs:
             )
         sync.start()
 
+    @property
+    def _may_have_lost_writes(self) -> bool:
+        return self.roster.own.data.is_recovering or self.sources.data_ring.ring is None
+
     def _slots_of(self, peer: Peer) -> list[int]:
         """Return the slots to copy from `peer`: after the ring has changed, all of ours that it may have.
 
@@ -223,6 +228,8 @@ class Syncs:
             )
         else:
             slots = sorted(roster.replica.own_slots())
+        if self._may_have_lost_writes:
+            slots = sorted(self.previous_slots().union(slots))
         near = [name for name, other in roster.peers.items() if other.node.datacenter == peer.node.datacenter]
         first = len(slots) * near.index(peer.name) // len(near)
         return slots[first:] + slots[:first]
