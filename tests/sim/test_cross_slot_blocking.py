@@ -39,7 +39,7 @@ def test_blocking_command_with_a_short_timeout_tries_its_key_after_an_unlock_or_
 
 
 @pytest.mark.thorough
-def test_blocking_commands_skip_keys_that_a_transaction_cannot_unlock() -> None:
+def test_blocking_commands_fail_if_they_need_keys_that_a_transaction_cannot_unlock() -> None:
     cluster = SimCluster.started(SIX)
     # The transaction coordinator keeps its commit log on these nodes.
     commit_log = cluster.replicas("a1", "cocoa")
@@ -48,15 +48,19 @@ def test_blocking_commands_skip_keys_that_a_transaction_cannot_unlock() -> None:
     expected = {
         f"BRPOP {x} {y} 0.1": "NOREPLICAS no primary became ready in time; nothing was written",
         f"XREAD BLOCK 100 STREAMS {x} {y} 0 0": "NOREPLICAS no primary became ready in time",
-        f"BRPOP {x} {y} {own} 0": [own, "job"],
+        f"BRPOP {own} {x} {y} 0": [own, "job"],
     }
     clients = [cluster.connect(name) for _ in expected]
-    clients[0].ask(f"RPUSH {own} job", "MULTI", f"DEL {x} {y}", "EXEC")
+    clients[0].ask(f"RPUSH {own} other job", "MULTI", f"DEL {x} {y}", "EXEC")
     for victim in commit_log[:2]:
         cluster.kill(victim)
     replies = [client.send(command) for client, command in zip(clients, expected, strict=True)]
+    behind = cluster.connect(name).send(f"BRPOP {x} {y} {own} 0")
     cluster.wait_until(lambda: all(replies), 9.0)
     assert replies == [[reply] for reply in expected.values()]
+    cluster.wait_until(lambda: behind, 9.0)
+    assert behind[0].startswith("NOREPLICAS")
+    assert clients[0].ask(f"LRANGE {own} 0 -1") == ["other"]
 
 
 def test_blocking_command_without_replicas_fails_without_waiting_for_each_locked_key() -> None:

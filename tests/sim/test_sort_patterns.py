@@ -148,3 +148,14 @@ def test_sort_after_watch_is_repeated_if_its_primary_dies() -> None:
     cluster.wait_until(lambda: replies)
 
     assert replies == [["x"]]
+
+
+def test_sort_that_reads_all_datacenters_is_a_transaction_on_their_latest_writes() -> None:
+    cluster = SimCluster.started(f"{SIX} / x1", settings={"homes.default": "none"})
+    reader, writer = cluster.connect("a1", "DC_EACH_SAFE_QUORUM"), cluster.connect("x1", QUORUM)
+    cluster.delay("x1", SIX, 0.05)
+    writer.ask("RPUSH ids 0 1 2 3", *[f"SET object{number} x" for number in range(4)])
+
+    assert reader.ask("SORT_RO ids BY nosort GET object*") == ["x"] * 4
+    assert cluster.total("spanning_requests") == 1
+    assert reader.ask("SORT ids GET object* STORE sorted") == 4

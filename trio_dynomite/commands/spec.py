@@ -15,6 +15,7 @@ from attrs import define, field
 from trio_dynomite.commands.data_types import DataType
 from trio_dynomite.commands.keyspace import Keyspace
 from trio_dynomite.commands.numeric import parse_int64
+from trio_dynomite.data.excerpts import Extent
 from trio_dynomite.data.uses import Uses
 from trio_dynomite.errors import CommandError
 
@@ -71,6 +72,8 @@ TO_LIST, TO_SORTED_SET, TO_STREAM, MESSAGE, OTHER_WRITE = 1, 2, 4, 8, 16
 Handler = Callable[[Keyspace, list[bytes]], bytes]
 """Runs a command: (keyspace, arguments with the name first) → encoded reply. May raise CommandError."""
 UsesOf = Callable[[list[bytes]], Uses]
+ExtentsOf = Callable[[list[bytes], list[bytes]], list[Extent]]
+"""Gets the arguments and the keys."""
 Access: TypeAlias = tuple[bytes, list[str]]
 """A key and its flags: RO, RW, OW or RM, then access, update, insert, delete."""
 NumberOf = Callable[[bytes], int]
@@ -144,9 +147,9 @@ class CommandSpec:
     builds: bool | Callable[[list[bytes]], bool] = True
     """Whether a write builds on the value, so that it would make an incomplete one where the key is missing.
     Others make no key, or replace it completely."""
-    needs_values: bool = True
-    """False if it only needs to know whether its keys exist and when they expire, and replaces or deletes
-    those that it writes. Then key locks do not fetch the values."""
+    extents: ExtentsOf | None = None
+    """Finds how much it needs of each of its keys, so that a lock sends only that. None: the whole values.
+    Unlike `uses`, this is a promise. Raises CommandError."""
     adds_from: int = 0
     """The index of the first element or option, if the elements can be added in several requests."""
 

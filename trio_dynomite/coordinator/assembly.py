@@ -309,7 +309,7 @@ def _add_locks(coordinator: Coordinator) -> None:
     )
     participant = coordinator.walker.surveyor.participant = Participant(post, recalls, coordinator.disk)
     router.locks = Locks(spanning, txn_coordinator, participant, recalls)
-    coordinator.own.flags |= Ability.KEY_LOCKS
+    coordinator.own.flags |= Ability.KEY_LOCKS | Ability.EXCERPTS
     coordinator.calls.locked_among = recalls.locked_among
     coordinator.quorums.on_lock = recalls.read_again
     blocking.when_free = recalls.when_free

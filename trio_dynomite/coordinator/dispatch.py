@@ -234,6 +234,10 @@ class Dispatcher:
         """As in `Router`."""
         return self.locks is not None
 
+    def has_excerpts(self, keys: list[bytes]) -> bool:
+        """As in `Router`."""
+        return self.locks is not None and self.locks.spanning.has_excerpts(keys)
+
     def are_free(self, keys: list[bytes]) -> bool:
         """As in `Router`."""
         return self.locks is None or self.locks.recalls.are_free(keys)

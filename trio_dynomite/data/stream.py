@@ -52,6 +52,8 @@ class StreamBody:
     """The number of operations on groups. An engine on disk writes groups when it has grown."""
     containers: Containers = MEMORY
     """Where the entries are stored."""
+    left_out: int = field(default=0, init=False)
+    """How many entries it lacks, if it is an excerpt (`excerpts.py`)."""
     changed_group: bytes = field(default=b"", init=False)
     _others_size: int | None = field(default=None, init=False)
     """The bytes of all groups except the one that was changed last; None: nobody has asked yet."""

@@ -9,6 +9,7 @@ from __future__ import annotations
 import enum
 from typing import Any, ClassVar, Self
 
+from trio_dynomite.data.excerpts import Extent
 from trio_dynomite.errors import ProtocolError
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.messages import Fields, RunEntry, View, checked
@@ -253,6 +254,8 @@ class Block(NodeCall):
     """A time of the receiver's steady clock, after which it must not run."""
     request_id: int = 0
     """As in `GroupEntry`."""
+    only_looks: bool = False
+    """Whether it must answer OK instead of taking something. Nodes of 0.5.0 ignore this."""
 
     @classmethod
     def write_answer(cls, answer: bytes | Queued | None) -> list[Any]:
@@ -1014,6 +1017,8 @@ class Copy(Fields):
     """Its LFU counter (None: another policy) and idle seconds, if the participant tracks uses."""
     may_lack_horizons: bool = False
     """As in the participant's `Store`."""
+    left_out: int | None = None
+    """None: the record is whole. Otherwise it is an excerpt; that of a stream lacks so many entries."""
 
 
 class LockedKeys(Fields):
@@ -1035,8 +1040,15 @@ class LockKeys(NodeCall):
     fencing_token: bytes
     keys: list[bytes]
     digests: list[int]
-    without_values: tuple[bytes, ...] = ()
-    """The keys of which an outline is enough (`locks/copies.py`). A node of 0.5.0 sends their values."""
+    extents: tuple[Extent | None, ...] = ()
+    """For each key, how much of it is enough. None, or none at all: the whole. Nodes of 0.5.0 ignore this."""
+
+    @classmethod
+    def write_answer(cls, answer: LockedKeys | bytes | None) -> Any:
+        """Pack an answer. A whole copy has only the fields of 0.5.0."""
+        if not isinstance(answer, LockedKeys):
+            return answer
+        return [answer.stamp, answer.is_full, [one.sent_fields() for one in answer.copies], answer.refusals]
 
 
 class Applied(Fields):

@@ -4,6 +4,7 @@ from collections.abc import Iterator
 
 import pytest
 
+from trio_dynomite.coordinator.blocking import blocking
 from trio_dynomite.coordinator.blocking.blocking import Blocked, KeyWait
 from trio_dynomite.coordinator.multi_key.atomic import submit_transaction
 from trio_dynomite.model import Level
@@ -11,6 +12,7 @@ from trio_dynomite.testing.client import Client
 from trio_dynomite.testing.connection import Connection
 from trio_dynomite.testing.contents import parsed
 from trio_dynomite.testing.layouts import layout
+from trio_dynomite.testing.sim_cluster import SimCluster
 from trio_dynomite.testing.simulation import Simulation
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("few_slots")]
@@ -424,3 +426,15 @@ def test_each_of_many_keys_with_changing_primaries_costs_the_same(
 
     assert [parsed(reply) for reply in replies] == [[keys[-1], b"job"]]
     assert len(looks) < 3 * len(keys)
+
+
+def test_primary_that_does_not_only_look_delivers_its_part(monkeypatch: pytest.MonkeyPatch) -> None:
+    """As one of 0.5.0 does."""
+    monkeypatch.setattr(blocking, "has_reply", lambda keyspace, spec, args: False)
+    cluster = SimCluster.started()
+    client, keys = cluster.connect("a1"), [cluster.key_of(primary) for primary in ("a1", "b1", "c1")]
+    assert client.ask(f"RPUSH {keys[1]} job", ["BLPOP", *keys, 0]) == [keys[1], "job"]
+    client.ask(*[f"XGROUP CREATE {key} group $ MKSTREAM" for key in keys])
+    client.ask(*[f"XADD {key} 1-1 field value" for key in keys])
+    delivered = client.ask(["XREADGROUP", "GROUP", "group", "me", "BLOCK", 0, "STREAMS", *keys, *">>>"])
+    assert [key for key, _ in delivered] == keys

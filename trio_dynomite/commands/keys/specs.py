@@ -7,6 +7,7 @@ from functools import partial
 
 from trio_dynomite.commands import databases
 from trio_dynomite.commands.dump import dump
+from trio_dynomite.commands.extents import outlines
 from trio_dynomite.commands.help import documented_help
 from trio_dynomite.commands.key_places import OVERWRITE, READ
 from trio_dynomite.commands.keys import expiry, keys, sort
@@ -42,7 +43,7 @@ def _whole_source(args: list[bytes]) -> Uses:
 
 
 _spec = partial(spec, categories="keyspace")
-_summed = partial(_spec, keys=ALL_KEYS, routing=Routing.SUM, needs_values=False)
+_summed = partial(_spec, keys=ALL_KEYS, routing=Routing.SUM, extents=outlines)
 _object = partial(_spec, keys=AFTER_SUBCOMMAND)
 _restores = partial(spec, categories="keyspace dangerous", waits_if=dump.is_long)
 _sorts = partial(

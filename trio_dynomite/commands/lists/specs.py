@@ -6,6 +6,7 @@ Flags, arities, key positions and categories are Valkey 9.1's own (its COMMAND I
 from functools import partial
 from typing import Any
 
+from trio_dynomite.commands.extents import counted_ends, one_of_each
 from trio_dynomite.commands.lists import lists, moves, search, uses
 from trio_dynomite.commands.spec import (
     ALL_BUT_TIMEOUT,
@@ -29,9 +30,11 @@ def _push_all_back(key: bytes, args: list[bytes], taken: list[Any]) -> list[byte
 
 _spec = partial(spec, categories="list")
 _pushes = partial(_spec, announces=TO_LIST)
-_moves = partial(_pushes, keys=TWO_KEYS)
+_moves = partial(_pushes, keys=TWO_KEYS, extents=one_of_each)
 _waits_to_move = partial(_moves, blocking=last_timeout, waits_for="list")
-_waits_to_pop = partial(_spec, keys=ALL_BUT_TIMEOUT, blocking=last_timeout, waits_for="list")
+_waits_to_pop = partial(
+    _spec, keys=ALL_BUT_TIMEOUT, blocking=last_timeout, waits_for="list", extents=one_of_each
+)
 
 LIST_SPECS: tuple[CommandSpec, ...] = (
     _pushes("lpush", -3, "write denyoom fast", lists.lpush, adds_from=2),
@@ -58,6 +61,7 @@ LIST_SPECS: tuple[CommandSpec, ...] = (
         keys=NO_KEYS,
         keys_of=keys_after(1),
         uses=lambda args: uses.mpop(args, 1),
+        extents=counted_ends(1, b"LEFT", b"RIGHT"),
     ),
     _waits_to_pop(
         "blpop",
@@ -88,6 +92,7 @@ LIST_SPECS: tuple[CommandSpec, ...] = (
         keys_of=keys_after(2),
         blocking=first_timeout,
         uses=lambda args: uses.mpop(args, 2),
+        extents=counted_ends(2, b"LEFT", b"RIGHT"),
         waits_for="list",
         put_back=_push_all_back,
     ),

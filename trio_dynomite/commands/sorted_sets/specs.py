@@ -6,6 +6,7 @@ Flags, arities, key positions and categories are Valkey 9.1's own (its COMMAND I
 from functools import partial
 from typing import Any
 
+from trio_dynomite.commands.extents import counted_ends, one_of_each
 from trio_dynomite.commands.sorted_sets import algebra, pops, ranges, sorted_sets, uses
 from trio_dynomite.commands.spec import (
     ALL_BUT_TIMEOUT,
@@ -57,7 +58,14 @@ _spec = partial(spec, categories="sortedset")
 _adds = partial(_spec, uses=elements(-1, 2, -2), announces=TO_SORTED_SET)
 _walks = partial(_spec, walks=True)
 _removes = partial(_spec, builds=False)
-_waits = partial(_spec, keys=ALL_BUT_TIMEOUT, blocking=last_timeout, waits_for="zset", put_back=_add_back)
+_waits = partial(
+    _spec,
+    keys=ALL_BUT_TIMEOUT,
+    extents=one_of_each,
+    blocking=last_timeout,
+    waits_for="zset",
+    put_back=_add_back,
+)
 _combines = partial(_spec, keys=NO_KEYS, keys_of=keys_after(1), gather=Gather.READS)
 _stores = partial(_spec, keys_of=_target_and_sources, gather=Gather.ALL_BUT_FIRST)
 
@@ -120,6 +128,7 @@ SORTED_SET_SPECS: tuple[CommandSpec, ...] = (
         keys=NO_KEYS,
         keys_of=keys_after(1),
         uses=at_once(lambda args: uses.zmpop(args, 1), removes=True),
+        extents=counted_ends(1, b"MIN", b"MAX"),
     ),
     _waits("bzpopmin", -3, "write blocking fast", pops.bzpopmin, uses=each(Span(0, 0), 1, -1), walks=True),
     _waits("bzpopmax", -3, "write blocking fast", pops.bzpopmax, uses=each(Span(-1, -1), 1, -1), walks=True),
@@ -132,6 +141,7 @@ SORTED_SET_SPECS: tuple[CommandSpec, ...] = (
         keys_of=keys_after(2),
         blocking=first_timeout,
         uses=lambda args: uses.zmpop(args, 2),
+        extents=counted_ends(2, b"MIN", b"MAX"),
         waits_for="zset",
         put_back=_add_all_back,
     ),

@@ -28,7 +28,7 @@ def position(body: StreamBody, entry_id: int) -> int | None:
     first_id = body.first_id
     if entry_id > min(body.last_id, first_id) or (body.max_deleted_id and body.max_deleted_id >= first_id):
         return None
-    return body.added - len(body) + (entry_id == first_id)
+    return body.added - len(body) - body.left_out + (entry_id == first_id)
 
 
 def read_after(body: StreamBody, group: Group, ids: Iterable[int]) -> int | None:

@@ -17,7 +17,9 @@ from trio_dynomite.commands.streams.read_options import Reading, parse
 from trio_dynomite.commands.streams.streams import entries_reply, entry_reply
 from trio_dynomite.data.databases import key_of
 from trio_dynomite.data.entry_id import ID_MAX, encode
+from trio_dynomite.data.excerpts import Extent, new_entries
 from trio_dynomite.data.stream import StreamBody
+from trio_dynomite.data.uses import ALL
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import NULL_ARRAY, array, bulk
 
@@ -128,6 +130,17 @@ def xreadgroup(ks: Keyspace, args: list[bytes]) -> bytes:
         if entries is not None:
             found.append((key, entries))
     return _answer(ks, reading, found)
+
+
+def group_extents(args: list[bytes], keys: list[bytes]) -> list[Extent]:
+    """Return how much XREADGROUP needs of each stream."""
+    reading = parse(args)
+    group, number = reading.group or b"", min(reading.count or ALL, ALL)
+    readers = [
+        new_entries(group) if after == ID_MAX else (group, reading.consumer, encode(after))
+        for after in map(after_in_group, reading.ids)
+    ]
+    return [Extent(number, (reader,)) for reader in readers]
 
 
 def has_new_entries(ks: Keyspace, args: list[bytes]) -> bool:

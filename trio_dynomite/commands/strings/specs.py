@@ -5,6 +5,7 @@ Flags, arities, key positions and categories are Valkey 9.1's own (its COMMAND I
 
 from functools import partial
 
+from trio_dynomite.commands.extents import outlines
 from trio_dynomite.commands.key_places import OVERWRITE, UPDATE
 from trio_dynomite.commands.spec import ALL_KEYS, NO_KEYS, TWO_KEYS, Access, Gather, Routing, keys_after, spec
 from trio_dynomite.commands.strings import counters, lcs, strings
@@ -24,7 +25,7 @@ def _set_accesses(args: list[bytes]) -> list[Access]:
 
 
 _spec = partial(spec, categories="string")
-_replaces = partial(_spec, keys=(1, -1, 2), needs_values=False)
+_replaces = partial(_spec, keys=(1, -1, 2), extents=outlines)
 _gets = partial(_spec, uses=each(Span(0, -1), 1, 2), walks=True)
 
 STRING_SPECS = (

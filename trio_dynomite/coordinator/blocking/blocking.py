@@ -4,7 +4,7 @@ The command is tried at the primary of its keys. If there is nothing to take, it
 and is tried again when it is called. So it runs once, as if the client had sent it at that moment, and a
 client that has disconnected takes nothing. If the keys have several replica sets, it is split (`split.py`),
 and each part waits at its primary (`KeyWait`). The parts are tried one after the other, in the order of the
-keys. `joint_streams.py` makes XREAD atomic all the same.
+keys. At the quorum levels, `joint_pops.py` and `joint_streams.py` make the command atomic all the same.
 
 Nodes exchange three messages. `block` tries a command, and queues it if there is nothing to take. `ready`
 calls a waiting command. `leave` removes it from its queues. A place in a queue is lost with the connection on
@@ -29,6 +29,7 @@ from trio_dynomite.commands.streams.read_options import parse
 from trio_dynomite.commands.streams.reads import has_new_entries, is_drained, resolve_ids
 from trio_dynomite.commands.table import find, lookup
 from trio_dynomite.coordinator.blocking import joint_streams
+from trio_dynomite.coordinator.blocking.joint_pops import CALL_S, Backlogs, JointPop, has_reply, must_be_joint
 from trio_dynomite.coordinator.blocking.moves import Move
 from trio_dynomite.coordinator.blocking.split import check_groups, joined, split
 from trio_dynomite.coordinator.blocking.undo import to_put_back
@@ -44,7 +45,7 @@ from trio_dynomite.coordinator.requests.router import ask
 from trio_dynomite.data.effect import last_clock
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.calls import Block, Leave, Queued, Ready
-from trio_dynomite.protocol.replies import NULL_ARRAY, error, is_error
+from trio_dynomite.protocol.replies import NULL_ARRAY, OK, error, is_error
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.links.acceptor import Acceptor
@@ -134,6 +135,8 @@ class Blocked(Request):
     """Called at that moment."""
     move: Move | None = None
     """Its command, if the transaction coordinator must run that. This one is AWAIT then."""
+    joint: JointPop | None = None
+    """Set if its parts must not take elements one by one."""
     _running: KeyWait = field(init=False)
     """The key wait that ran here last."""
     _asked: KeyWait | None = field(default=None, init=False)
@@ -165,9 +168,22 @@ class Blocked(Request):
         is_split = _reads_stream(self.spec) and len(self.key_waits) > 1
         return is_split and bool(self.read_level) and self.router.may_lock
 
+    def _only_looks(self, key_wait: KeyWait) -> bool:
+        """Whether a key wait must leave it to the transaction coordinator to take what it finds."""
+        return self.joint is not None and (_reads_group(self.spec) or key_wait is not self.key_waits[0])
+
+    def _choose_joint(self) -> None:
+        """Decide whether it is a joint pop. It cannot be if a part has read entries already."""
+        is_split = len(self.key_waits) > 1 and not any([one.reply for one in self.key_waits])
+        is_joint = is_split and must_be_joint(self.router, self.spec, self.args, self)
+        self.joint = JointPop(self, self.blocking.backlogs) if is_joint else None
+
     def start(self) -> bytes | None:
         """Try all key waits in the order of the keys. Return the reply, or None if it comes later."""
-        if _reads_group(self.spec) and len(self.key_waits) > 1:
+        self._choose_joint()
+        if self.joint is not None and self.joint.expect_backlog(self.blocking.turn.mono_s):
+            self._go_on()
+        elif _reads_group(self.spec) and len(self.key_waits) > 1:
             self.is_checking = True
             check_groups(self.router, self.args, (self.read_level, self.write_level), self._checked)
         elif _reads_stream(self.spec) and reads_everywhere(self.router, self):
@@ -215,13 +231,16 @@ class Blocked(Request):
 
     def call(self, key_wait: KeyWait) -> None:
         """Try a key wait whose keys were written. A pop tries the keys before them first."""
-        if not self.is_expired and key_wait in self.key_waits:
+        is_heard = not self.is_expired or self._is_null_early
+        if is_heard and key_wait in self.key_waits:
             earlier = (
                 [] if self.spec.waits_for == "stream" else self.key_waits[: self.key_waits.index(key_wait)]
             )
             self._make_due(*earlier, key_wait)
             if self.move is not None:
                 self.move.is_due = self.move.has_waited = True
+            elif self.joint is not None and self._only_looks(key_wait):
+                self.joint.make_due(key_wait.args, is_sure=False)
         self._go_on()
 
     def _make_due(self, *key_waits: KeyWait) -> None:
@@ -246,12 +265,22 @@ class Blocked(Request):
             elif self.next_router is not self.router or any([one.is_retired for one in self._replica_sets]):
                 self.router = self.next_router
                 self._wait_again()
+            elif self.joint is not None and self.joint.due:
+                self.executed = self.is_checking = True
+                self.joint.attempt(
+                    self.router, self.key_waits[0].args, is_last=self.is_expired, then=self._popped
+                )
             elif key_wait is not None and not key_wait.is_parked:
                 self._attempt(key_wait)
             elif key_wait is not None and not self.has_waited:
                 return  # even after the timeout, since null would say that these keys have nothing
             elif key_wait is None and self._passed < len(self.key_waits) and not self.waits:
                 self.finish(nothing_done("no primary became ready in time"))
+            elif key_wait is None and self.joint is not None and self.joint.null_from_s == inf:
+                self.joint.null_from_s = self.blocking.turn.after(CALL_S)
+            elif self.is_expired and key_wait is None and self.joint is not None and self._is_null_early:
+                self.is_expired = False
+                self.blocking.end_at(self, self.joint.null_from_s)
             elif self.is_expired or (key_wait is None and any([one.reply for one in self.key_waits])):
                 self.finish(self._at_end())
             elif key_wait is None and not self.has_waited:
@@ -262,6 +291,12 @@ class Blocked(Request):
                 self._given_up.clear()
             else:
                 return
+
+    @property
+    def _is_null_early(self) -> bool:
+        """Whether a call may yet show that its keys were never all empty at one moment."""
+        is_early = self.joint is not None and self.blocking.turn.mono_s < self.joint.null_from_s
+        return is_early and not self.is_overdue
 
     def _at_end(self) -> bytes:
         """Return null; an error if some keys may not be empty."""
@@ -319,6 +354,10 @@ class Blocked(Request):
             self.finish(reply or self.null)
         self._go_on()
 
+    def _popped(self, reply: bytes | None) -> None:
+        self.executed = False
+        self._checked(reply)
+
     def park(self, key_wait: KeyWait) -> None:
         """Try a key wait when something has changed."""
         self._note_parked(key_wait)
@@ -340,7 +379,12 @@ class Blocked(Request):
         self._running, self.is_trying = key_wait, True
         try:
             reply = blocking.run(
-                self.spec, key_wait.args, key_wait.replica_set, self, is_queued=key_wait.entry is not None
+                self.spec,
+                key_wait.args,
+                key_wait.replica_set,
+                self,
+                is_queued=key_wait.entry is not None,
+                only_looks=self._only_looks(key_wait),
             )
         finally:
             self.is_trying = False
@@ -370,6 +414,7 @@ class Blocked(Request):
             self._leave(key_wait)
         self._asked, key_wait.peer, key_wait.is_asking, key_wait.is_due = key_wait, primary, True, False
         call = Block(key_wait.waiter_id, key_wait.number, *options_of(self), key_wait.args)
+        call.only_looks = self._only_looks(key_wait)
         groups, link = self.blocking.groups, primary.link
 
         def answered(answers: list[bytes | Queued]) -> None:
@@ -403,13 +448,16 @@ class Blocked(Request):
         if self.move is not None and not is_error(reply):  # its source has elements
             self.move.is_due = True
             self._make_due(key_wait)
+        elif self.joint is not None and reply == OK:
+            self.joint.make_due(key_wait.args, is_sure=True)
+            self._make_due(key_wait)
         elif self._reads_together and not (is_error(reply) or self.is_over):
             self._leave_all()
             self._make_due(*self.key_waits)
             self.is_checking, parts = True, [(one.replica_set, one.args) for one in self.key_waits]
             joint_streams.read_all(self.router, self, parts, self._checked)
         elif self.spec.waits_for == "stream" and len(self.key_waits) > 1 and not is_error(reply):
-            key_wait.reply = reply
+            key_wait.reply, self.joint = reply, None
             self._replica_sets = {one.replica_set for one in self.key_waits if one.reply is None}
             self._leave(key_wait)
         else:
@@ -477,6 +525,7 @@ class Blocked(Request):
                 self.key_wait(key_wait.args, was_tried=key_wait.was_tried)
             else:
                 self.key_waits.append(key_wait)
+        self._choose_joint()
         if len(self.key_waits) > 1 and self.spec.waits_to_move:
             self.finish(CROSS_SLOT)
 
@@ -546,6 +595,7 @@ class Blocking:
     when_free: Callable[[list[bytes], Callable[[], None]], bool] = lambda keys, then: True
     """As in `locks/recalls.py`."""
     room: WaitingRoom = field(factory=WaitingRoom)
+    backlogs: Backlogs = field(factory=Backlogs)
     blocked: dict[object, Blocked] = field(factory=dict)
     """The commands of this node's clients, by their callers."""
     in_core: dict[object, Callable[[], object]] = field(factory=dict)
@@ -603,10 +653,15 @@ class Blocking:
         caller: Caller,
         *,
         is_queued: bool,
+        only_looks: bool,
     ) -> bytes | None:
-        """Try a command; this node is the primary. Return BLOCKED if there is nothing to take."""
+        """Try a command; this node is the primary. Return BLOCKED if there is nothing to take.
+
+        `only_looks`: if there is something, return OK instead of taking it."""
         if is_queued and _has_only_other_types(self.router.keyspace, spec, args):
             return BLOCKED  # it must not run: its error could wait for a quorum, and would be final then
+        if only_looks and has_reply(self.router.keyspace, spec, args):
+            return OK
         with self.router.executor.blocking():
             if spec.write or not caller.read_level or replica_set.read_shortfall[caller.read_level]:
                 return self.router.submit_to(replica_set, spec, args, caller)
@@ -637,7 +692,7 @@ class Blocking:
             return CROSS_SLOT
         if timeout_s < 0 and len(replica_sets) == 1:
             return router.submit_to(replica_sets[0], spec, args, caller)
-        if timeout_s < 0 and not spec.write:
+        if timeout_s < 0 and (not spec.write or must_be_joint(router, spec, args, caller)):
             return router.submit_joint(spec, args, caller, b"")
         levels = (caller.read_level, caller.write_level)
         blocked = Blocked(
@@ -655,7 +710,7 @@ class Blocking:
         self.blocked[blocked.owner] = blocked
         reply = blocked.start()
         if reply is None and timeout_s:
-            self._end_at(blocked, self.turn.after(timeout_s))
+            self.end_at(blocked, self.turn.after(timeout_s))
         return reply
 
     def adopt(self, spec: CommandSpec, args: list[bytes], caller: Caller, until_s: float) -> Blocked:
@@ -664,10 +719,11 @@ class Blocking:
             spec, args, *options_of(caller), NO_LANES, NOBODY, owner=caller, blocking=self, router=self.router
         )
         if until_s < inf:
-            self._end_at(blocked, until_s)
+            self.end_at(blocked, until_s)
         return blocked
 
-    def _end_at(self, blocked: Blocked, until_s: float) -> None:
+    def end_at(self, blocked: Blocked, until_s: float) -> None:
+        """Let a command expire at this time."""
         heapq.heappush(self._deadlines, (until_s, self.next_id(), blocked))
 
     def of(self, owner: object) -> Blocked | None:
@@ -814,7 +870,7 @@ class Blocking:
         options = (call.read_level, call.write_level, call.resp)
         attempt = Request(spec, args, *options, None, ReplyTo(done))
         attempt.request_id = RequestId(call.request_id, acceptor, self.revoked) if call.request_id else None
-        reply = self.run(spec, args, replica_set, attempt, is_queued=bool(number))
+        reply = self.run(spec, args, replica_set, attempt, is_queued=bool(number), only_looks=call.only_looks)
         if reply is BLOCKED:
             number = number or self.room.next_number()
             entry = entry_of(number, spec, args, partial(self._call, acceptor, waiter_id))
@@ -835,11 +891,14 @@ class Blocking:
         return max([last_clock(one.effects) for one in batches if one.effects and not one.origin], default=0)
 
     def _call_next(self, held: QueueEntry) -> None:
-        """Call the next command in the queues: a reservation has ended."""
-        if not self.store.when_here(held.keys, lambda: self._call_next(held)):
+        """Call the next command in the queues: a reservation has ended.
+
+        The copy of a locked key may still have the element that a transaction has just taken."""
+        keys = [key for key in held.keys if key in self.room.queues]
+        if not (keys and self.when_usable(keys, partial(self._call_next, held))):
             return
         kind = self.router.keyspace.kind
-        left = [key for key in held.keys if kind(key) is not None]
+        left = [key for key in keys if kind(key) is not None]
         if left:
             self.turn.soon(partial(self.call_again, left, held.number))
 

@@ -32,11 +32,7 @@ def split(router: Router, spec: CommandSpec, args: list[bytes]) -> list[tuple[Re
     if len(runs) == 1 or spec.waits_to_move:
         return [(replica_set, args) for replica_set, _ in runs]
     if spec.waits_for != "stream":
-        if spec.keys_of is None:
-            return [(replica_set, [args[0], *run, args[-1]]) for replica_set, run in runs]
-        # The timeout and the number of keys come first.
-        options = args[3 + len(keys) :]
-        return [(replica_set, [*args[:2], b"%d" % len(run), *run, *options]) for replica_set, run in runs]
+        return [(replica_set, pop_from(spec, args, run)) for replica_set, run in runs]
     streams: dict[ReplicaSet, dict[int, bytes]] = {}
     for at, key in enumerate(keys):
         streams.setdefault(of_key(key), {})[at] = key
@@ -45,6 +41,14 @@ def split(router: Router, spec: CommandSpec, args: list[bytes]) -> list[tuple[Re
         (replica_set, [*options, *own.values(), *[ids[at] for at in own]])
         for replica_set, own in streams.items()
     ]
+
+
+def pop_from(spec: CommandSpec, args: list[bytes], keys: list[bytes]) -> list[bytes]:
+    """Return a blocking pop with other keys."""
+    if spec.keys_of is None:
+        return [args[0], *keys, args[-1]]
+    # The timeout and the number of keys come first.
+    return [*args[:2], b"%d" % len(keys), *keys, *args[3 + int(args[2]) :]]
 
 
 def joined(keys: list[bytes], replies: list[bytes], resp: int) -> bytes | None:

@@ -17,6 +17,6 @@ that each of these rules is needed:
 6. A participant ignores a call with a lower fencing token than the lock's (`participant.py`).
 7. Each request for a lock writes it again, which supersedes an unlock that nobody acknowledged.
 8. The first patch of a value from an earlier primary is sent as the whole value, if a write that nobody
-   acknowledged may still replace what it builds on (`copies.py`).
+   acknowledged may still replace what it builds on (`copies.py`). So its lock sends no excerpt.
 9. A transaction coordinator drops its copies if another may have come between (`routing/term.py`).
 """

@@ -8,15 +8,16 @@ that was not deleted. So the first trial with very many keys is stopped at a **s
 So is the beginning of a later trial that exceeds `KEYS_MAX`. A script that keeps finding keys gets stand-ins
 for them (`search.py`).
 
-A request such as DEL needs only an **outline** of each key: an empty string with the key's expiry time. For
-any other request, such a key counts as not locked, until a write has replaced the outline.
+A request such as DEL or LMOVE needs only an excerpt of each key (`data/excerpts.py`). For a request that
+needs more than is left of an excerpt, the key counts as not locked.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager, nullcontext
 from functools import cached_property, partial
+from types import MappingProxyType
 from typing import TYPE_CHECKING, Any
 
 import xxhash
@@ -25,10 +26,11 @@ from attrs import define, field
 from trio_dynomite.coordinator.execute import Executor
 from trio_dynomite.coordinator.locks.messages import WINDOW
 from trio_dynomite.coordinator.replication.messages import Message
-from trio_dynomite.coordinator.requests.internal_commands import Reach
+from trio_dynomite.coordinator.requests.internal_commands import KEYS_MAX, Reach
 from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.digests import mixed
 from trio_dynomite.data.effect import FIELDS, PATCH, Flat, record_effect, unpack_record
+from trio_dynomite.data.excerpts import OUTLINE, Extent
 from trio_dynomite.data.record import ABSENT, COUNTS
 from trio_dynomite.data.stamp import unpack
 from trio_dynomite.protocol.frames import decode_body, decode_effects
@@ -46,8 +48,8 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
     from trio_dynomite.protocol.calls import Copy
 
-KEYS_MAX = 100_000
-"""The most keys that one request may lock."""
+WHOLE_VALUES: Mapping[bytes, Extent] = MappingProxyType({})
+"""The extents of a request for which no excerpt is enough."""
 KEPT_S = 30.0
 _KEPT_BYTES = 256 << 20
 """How long the copy of a large value stays after its lock, and how much memory all of these take at most."""
@@ -205,8 +207,8 @@ class Copies:
     overdue: set[bytes] = field(factory=set)
     """Keys in which a request has met something expired. They are locked again, so that their participants
     report that before any later event."""
-    outlines: set[bytes] = field(factory=set)
-    """Keys whose copies may lack their values."""
+    excerpts: dict[bytes, Extent] = field(factory=dict)
+    """For the copies that are not whole, how much they still have."""
     _unsure: set[bytes] = field(factory=set)
     """Keys whose participants may lack GC horizons."""
     _executor: Noting = field(init=False)
@@ -228,11 +230,11 @@ class Copies:
     # Records
 
     def digest_of(self, key: bytes) -> int:
-        """Return the digest of a copy; 0 if there is none. An outline could have the digest of its value."""
-        total = 0 if key in self.outlines else self._store.digest_here(self._store.slot_of(key), key)
+        """Return the digest of a copy; 0 if there is none. An excerpt could have the digest of its value."""
+        total = 0 if key in self.excerpts else self._store.digest_here(self._store.slot_of(key), key)
         return total and mixed(total)
 
-    def take(self, key: bytes, copy: Copy, *, has_value: bool) -> bool:
+    def take(self, key: bytes, copy: Copy, asked: Extent | None) -> bool:
         """Take a participant's copy of a key. False: its changes do not fit, and the copy is dropped."""
         store, slot = self._store, self._store.slot_of(key)
         store.on_new = None  # only requests make new keys
@@ -241,8 +243,10 @@ class Copies:
             self._drop(key)
             if copy.record:
                 store.set(slot, key, unpack_record(decode_body(copy.record)))
-                if not has_value:
-                    self.outlines.add(key)
+            if asked is not None and copy.left_out is not None:
+                self.excerpts[key] = asked
+                if copy.left_out:
+                    store.records[slot][key][COUNTS].left_out = copy.left_out
         store.flush_stamps[slot] = max(store.flush_stamps[slot], unpack(copy.flush_stamp))
         store.set_horizon(slot, max(store.horizons[slot], unpack(copy.horizon)))
         (self.inherited.add if copy.is_inherited else self.inherited.discard)(key)
@@ -268,7 +272,7 @@ class Copies:
         """Return an effect with the whole copy of a key, if there is one."""
         slot = self._store.slot_of(key)
         record = self._store.records[slot].get(key)
-        return None if record is None or key in self.outlines else record_effect(slot, key, record)
+        return None if record is None or key in self.excerpts else record_effect(slot, key, record)
 
     def need(self, key: bytes) -> None:
         """Keep the copy of a key that is being locked."""
@@ -282,7 +286,7 @@ class Copies:
         self._unsure.discard(key)
         self._keyspace.uses.pop(key, None)
         size = weight_of_any(key, self._store.records[self._store.slot_of(key)].get(key, ABSENT))
-        if size <= LARGE_BYTES or key in self.outlines:
+        if size <= LARGE_BYTES or key in self.excerpts:
             self._drop(key)
             return False
         self._kept[key] = now_s, size
@@ -300,7 +304,7 @@ class Copies:
 
     def _drop(self, key: bytes) -> None:
         self._keyspace.lapsed.discard(key)
-        self.outlines.discard(key)
+        self.excerpts.pop(key, None)
         slot = self._store.slot_of(key)
         if key in self._store.records[slot]:
             self._store.forget(slot, key)
@@ -317,6 +321,7 @@ class Copies:
         *,
         wants_sample: bool = False,
         stand_ins: StandIns | None = None,
+        extents: Mapping[bytes, Extent] = WHOLE_VALUES,
     ) -> Run | bytes | None:
         """Run a request. If it has lacked keys, call `on_trial`, undo it and return None.
 
@@ -351,13 +356,21 @@ class Copies:
         own.hits, own.misses = own.hits + hits, own.misses + misses
         run.events = undo.close()
         run.effects = [effects[at : at + FIELDS] for at in range(0, len(effects), FIELDS)]
-        if self.outlines:
-            self.outlines -= run.written
+        if self.excerpts:
+            self._use_up(run.written, extents)
         if self._keyspace.lapsed:
             self._report_expiries(run)
         if self.inherited:
             self._replace_patches(run)
         return run
+
+    def _use_up(self, written: set[bytes], extents: Mapping[bytes, Extent]) -> None:
+        """Note what is left of excerpts. A request that needs only an outline has replaced it."""
+        for key in written & self.excerpts.keys():
+            if extents[key] == OUTLINE:
+                del self.excerpts[key]
+            else:
+                self.excerpts[key] = self.excerpts[key].minus(extents[key])
 
     @contextmanager
     def _repeating(self, draw: Draw, run: Run) -> Iterator[None]:

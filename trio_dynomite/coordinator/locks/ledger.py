@@ -7,7 +7,7 @@ begins with what the commit log has.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Container, Iterable
+from collections.abc import Callable, Collection, Container, Iterable, Mapping
 from functools import partial
 from math import inf
 from typing import TYPE_CHECKING, Any
@@ -15,8 +15,10 @@ from typing import TYPE_CHECKING, Any
 from attrs import define, field
 
 from trio_dynomite.cluster.links.broadcast import Reply, gather
+from trio_dynomite.coordinator.locks.copies import WHOLE_VALUES
 from trio_dynomite.coordinator.locks.messages import WINDOW, Effect, Outcome, bodies_of, level_on
 from trio_dynomite.coordinator.routing.term import Term
+from trio_dynomite.data.excerpts import OUTLINE, Extent
 from trio_dynomite.data.stamp import STAMP_BYTES, pack, unpack
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.calls import Applied, Apply, LockedKeys, LockKeys, UnlockKeys
@@ -39,6 +41,8 @@ _FADING = 0.9
 """With each faster call, this share of a slow one still counts."""
 _KEYS_MAX = 1000
 """The most keys in one call."""
+_AHEAD = 32
+"""An excerpt has up to so many more elements than are needed yet, one for each request since the lock."""
 
 
 def _is_only_copy(replica_set: ReplicaSet) -> bool:
@@ -56,6 +60,8 @@ class KeyLock:
     asked: int = 0
     """The number of the last request when the copy was asked for."""
     since_s: float = 0.0
+    runs: int = 0
+    """How many requests have used it."""
     effects: list[Effect] = field(factory=list)
     """In order; the participant may lack them."""
     committed: int = 0
@@ -95,8 +101,8 @@ class Ledger:
     """The effects of all locks."""
     _commits: int = 0
     """Those under way."""
-    _wanted: dict[bytes, bool] = field(factory=dict)
-    """Keys to lock, and whether a request needs the value."""
+    _wanted: dict[bytes, Extent | None] = field(factory=dict)
+    """Keys to lock, and how much of each is needed. None: the whole value."""
     _urgent: dict[bytes, None] = field(factory=dict)
     """Keys whose effects wait for no wave."""
     _leaving: set[bytes] = field(factory=set)
@@ -148,31 +154,43 @@ class Ledger:
 
     # Requests
 
-    def expect(self, keys: Iterable[bytes], *, needs_values: bool) -> None:
+    def expect(self, keys: Iterable[bytes], extents: Mapping[bytes, Extent]) -> None:
         """Lock the missing keys of a request, whose turn may come later."""
         for key in keys:
             if not ((lock := self._lock(key)).serves or lock.is_busy):
-                self._wanted[key] = needs_values or self._wanted.get(key, False)
+                self._add_wanted(key, extents.get(key))
 
-    def lacking(self, keys: Iterable[bytes], number: int, *, needs_values: bool = True) -> list[bytes]:
+    def lacking(
+        self, keys: Iterable[bytes], number: int, extents: Mapping[bytes, Extent] = WHOLE_VALUES
+    ) -> list[bytes]:
         """Return those of some keys that the request with this number may not use yet."""
-        locks, overdue = self.locks, self.copies.overdue
-        outlines = self.copies.outlines if needs_values else ()
+        locks, overdue, excerpts = self.locks, self.copies.overdue, self.copies.excerpts
         return [
             key
             for key in keys
             if key not in locks
             or locks[key].serves < number
-            or key in outlines
+            or (key in excerpts and not (key in extents and excerpts[key].covers(extents[key])))
             or (key in overdue and locks[key].asked < number)
         ]
 
-    def want(self, keys: Iterable[bytes], *, needs_values: bool) -> None:
+    def want(self, keys: Iterable[bytes], extents: Mapping[bytes, Extent]) -> None:
         """Lock keys that a request lacks."""
         locks = self.locks
         for key in keys:
             if not (lock := locks.get(key) or self._lock(key)).is_busy or lock.effects:
-                self._wanted[key] = needs_values or self._wanted.get(key, False)
+                self._add_wanted(key, extents.get(key))
+
+    def widen(self, extents: Mapping[bytes, Extent]) -> None:
+        """Let the excerpts that earlier requests want be enough for this one, too."""
+        for key in extents.keys() & self._wanted.keys():
+            self._add_wanted(key, extents[key])
+
+    def _add_wanted(self, key: bytes, extent: Extent | None) -> None:
+        if key not in self._wanted or extent is None:
+            self._wanted[key] = extent
+        elif (before := self._wanted[key]) is not None and extent.number:
+            self._wanted[key] = before.plus(extent)
 
     def changed(self, keys: Iterable[bytes]) -> list[bytes]:
         """Return those of some locked keys that have effects. The others are returned when they are idle."""
@@ -190,7 +208,8 @@ class Ledger:
         """Note what a request has done, for the next commit."""
         now_s, origin = self._now_s, self.post.roster.node.id
         for key in run.keys:
-            self.locks[key].used_s = now_s
+            lock = self.locks[key]
+            lock.used_s, lock.runs = now_s, lock.runs + 1
         self._note([(origin, effect) for effect in run.effects])
 
     def _note(self, effects: list[Effect]) -> None:
@@ -385,9 +404,9 @@ class Ledger:
             self.post.executor.counters.locked += len(keys)
             # Other datacenters do not know the lock, so a copy is current only for requests that came before.
             serves = number if replica_set.remote or answer.is_full else inf
-            for key, copy in zip(keys, answer.copies, strict=True):
+            for key, copy, extent in zip(keys, answer.copies, extents, strict=True):
                 lock = self.locks[key]
-                lock.serves = serves if self.copies.take(key, copy, has_value=wanted[key]) else 0
+                lock.serves = serves if self.copies.take(key, copy, extent) else 0
                 lock.is_full, lock.is_awaited, lock.asked = answer.is_full, copy.is_awaited, number
                 lock.since_s = lock.used_s = self._now_s
 
@@ -395,11 +414,13 @@ class Ledger:
             self.locks[key].serves = 0
             self.copies.need(key)
         self._locked += len(keys)
-        wanted = {key: self._wanted[key] for key in keys}
-        digests = [self.copies.digest_of(key) for key in keys]
-        without_values = tuple([key for key in keys if not wanted[key]])
-        call = LockKeys(self._fencing_token(), keys, digests, without_values)
-        self._call(replica_set, call, locked)
+        digests, extents = [self.copies.digest_of(key) for key in keys], (*map(self._extent_to_ask, keys),)
+        self._call(replica_set, LockKeys(self._fencing_token(), keys, digests, extents), locked)
+
+    def _extent_to_ask(self, key: bytes) -> Extent | None:
+        if (wanted := self._wanted[key]) is None or wanted == OUTLINE:
+            return wanted
+        return wanted.plus(Extent(min(self.locks[key].runs, _AHEAD)))
 
     def _apply(self, replica_set: ReplicaSet, keys: list[bytes], also: Reply | None = None) -> None:
         counts = [self.locks[key].committed for key in keys]
@@ -415,6 +436,8 @@ class Ledger:
             for key in answer.unlent:  # another datacenter's flush, or a loss of data, has ended the lock
                 self.locks[key].serves = 0
             gaps = [key for key in dict.fromkeys(answer.gaps) if key not in answer.unlent]
+            for key in self.copies.excerpts.keys() & gaps:  # it cannot fill the gap: the other version stays
+                self.locks[key].serves = 0
             origin = self.post.roster.node.id
             self._note([(origin, whole) for whole in map(self.copies.whole, gaps) if whole is not None])
             if self._urgent or gaps or self._now_s >= self._wave_s:

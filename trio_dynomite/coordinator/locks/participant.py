@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable
 from functools import partial
+from itertools import zip_longest
 from typing import TYPE_CHECKING
 
 from attrs import define, field
@@ -21,11 +22,13 @@ from trio_dynomite.coordinator.requests.internal_commands import PROBE
 from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.digests import mixed
 from trio_dynomite.data.effect import OFFER, RECORD, pack_record
-from trio_dynomite.data.record import ABSENT, COUNTS, EXPIRES, STAMP, VALUE, Record, digest, has_body, written
+from trio_dynomite.data.excerpts import OUTLINE, Extent, excerpt_of
+from trio_dynomite.data.record import ABSENT, COUNTS, EXPIRES, STAMP, VALUE, digest, written
 from trio_dynomite.data.stamp import NODE_BITS, pack
 from trio_dynomite.protocol.calls import Applied, Apply, Copy, LockedKeys, LockKeys, UnlockKeys
 from trio_dynomite.protocol.frames import encode_body
 from trio_dynomite.storage.expiry import expire_before_lock
+from trio_dynomite.storage.sizes import is_divisible
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.links.broadcast import Reply
@@ -33,20 +36,6 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.locks.messages import Post
     from trio_dynomite.coordinator.locks.recalls import Recalls
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
-
-_OUTLINE_MS = 3_600_000
-"""No outline is used for so long: a lock that is in use is renewed within seconds."""
-
-
-def _outline_of(record: Record, now_ms: int) -> Record:
-    """Return the record of an empty string that exists as long as this one. Return the record itself if
-    there is nothing to leave out, or if only its fields can tell when a hash ends."""
-    body, until_ms = record[COUNTS], now_ms + _OUTLINE_MS
-    if record[VALUE] is None and not has_body(record):
-        return record
-    if isinstance(body, Cells) and 0 < body.due_ms <= until_ms and body.overdue(until_ms) == body.live:
-        return record
-    return written(record[STAMP], None if record[VALUE] is None else b"", record[EXPIRES])
 
 
 @define(eq=False)
@@ -124,11 +113,10 @@ class Participant:
             inherited_until = (
                 replica_set.succession.ready_clock if self._may_get_late_writes(replica_set) else -1
             )
-            without_values = set(call.without_values)
-            for key, kept in zip(call.keys, call.digests, strict=True):
+            for key, kept, extent in zip_longest(call.keys, call.digests, call.extents):
                 slot = store.slot_of(key)
                 expire_before_lock(store, key, keyspace.now_ms)
-                locked.copies.append(self._copy(slot, key, kept, inherited_until, key not in without_values))
+                locked.copies.append(self._copy(slot, key, kept, inherited_until, extent))
                 # A replica acknowledges an offer when it has this version: the transaction coordinator reads
                 # no other.
                 offer = mixed(store.digest_here(slot, key))
@@ -142,7 +130,7 @@ class Participant:
             replica_set, change, lambda failure: answer(None if failure else locked), for_all=True
         )
 
-    def _copy(self, slot: int, key: bytes, kept: int, inherited_until: int, needs_value: bool) -> Copy:
+    def _copy(self, slot: int, key: bytes, kept: int, inherited_until: int, extent: Extent | None) -> Copy:
         """Describe a key for the transaction coordinator, which has the version with the digest `kept`.
 
         `inherited_until`: a late write of an earlier primary may replace a value that is no newer."""
@@ -153,17 +141,24 @@ class Participant:
         now, trail = mixed(digest(record)), self.trails.end(key)
         changes = trail.bodies if trail is not None and trail.digest == kept != now else []
         is_kept = kept != 0 and (kept == now or bool(changes))
-        sent = record if is_kept or needs_value else _outline_of(record, keyspace.now_ms)
+        is_inherited = record[VALUE] is not None and record[STAMP] >> NODE_BITS <= inherited_until
+        packed = left_out = None
+        if extent is not None and not is_kept:
+            # Rule 8 needs the whole of a value that gets a patch. A small one serves any later request.
+            is_patched = is_inherited and not isinstance(record[COUNTS], Cells)
+            if extent == OUTLINE or (is_divisible(key, record) and not is_patched):
+                packed, left_out = excerpt_of(record, extent, keyspace.now_ms) or (None, None)
         return Copy(
-            None if is_kept else b"" if record is ABSENT else encode_body(pack_record(sent)),
+            None if is_kept else b"" if record is ABSENT else encode_body(packed or pack_record(record)),
             pack(store.flush_stamps[slot]),
             pack(store.horizons[slot]),
-            is_inherited=record[VALUE] is not None and record[STAMP] >> NODE_BITS <= inherited_until,
+            is_inherited=is_inherited,
             is_awaited=key in store.watched.awaited,
             changes=changes,
             digest=now if changes else 0,
             uses=None if keyspace.accesses is None else (keyspace.frequency(key), keyspace.idle_s(key)),
             may_lack_horizons=store.may_lack_horizons,
+            left_out=left_out,
         )
 
     def _may_get_late_writes(self, replica_set: ReplicaSet) -> bool:

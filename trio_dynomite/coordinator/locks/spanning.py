@@ -33,15 +33,16 @@ from attrs import define, field
 from trio_dynomite.cluster.replication.batch import is_unknown, nothing_done
 from trio_dynomite.commands.spec import CommandSpec, Gather, Routing
 from trio_dynomite.coordinator.forwarding.forward import Forward
-from trio_dynomite.coordinator.locks.copies import KEYS_MAX
 from trio_dynomite.coordinator.locks.txn_coordinator import NOT_LOCKED
 from trio_dynomite.coordinator.multi_key import atomic, scatter
+from trio_dynomite.coordinator.multi_key.gather import compare_found
 from trio_dynomite.coordinator.replication.tail import RACKS
 from trio_dynomite.coordinator.requests import primary_reads
 from trio_dynomite.coordinator.requests.announcements import of_script, refusal_after
 from trio_dynomite.coordinator.requests.internal_commands import (
     BEHIND,
     BLOCKED_BY_LOCK,
+    KEYS_MAX,
     LISTS,
     ON_TXN_COORDINATOR,
     SPAN,
@@ -59,6 +60,7 @@ from trio_dynomite.coordinator.requests.lanes import NO_LANES, Lanes
 from trio_dynomite.coordinator.requests.request import NOBODY, Request, over_limit
 from trio_dynomite.coordinator.requests.request_id import UNDONE
 from trio_dynomite.data.databases import key_of
+from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.protocol.replies import error, is_failure
 
 if TYPE_CHECKING:
@@ -274,15 +276,24 @@ class Spanning:
             or atomic.reads_more_keys(self.router, spec, args)
         ):
             # Gathering needs no majority, and has no limit.
-            is_gathered = not level or _are_too_many(keys) or self._must_gather(spec, args, caller)
+            is_gathered = not level or _are_too_many(keys)
             is_wanted = spec.gather is Gather.NO or not is_gathered
         else:
             is_joint = spec.write and bool(script or (spec.gather is Gather.NO and len(set(keys)) > 1))
             is_wanted = is_joint and bool(level) and self.is_wide
         return is_wanted and not spec.is_module
 
-    def _must_gather(self, spec: CommandSpec, args: list[bytes], caller: Caller) -> bool:
-        """Whether SORT must read all datacenters. The keys of its patterns cannot be compared first."""
+    def has_excerpts(self, keys: list[bytes]) -> bool:
+        """As in `Router`."""
+        for replica_set in self.router.table.of_keys([self.commit_log, *keys]):
+            flags = 0 if replica_set.primary is None else replica_set.primary.reported.flags
+            if flags and not flags & Ability.EXCERPTS:
+                replica_set.use()  # a sleeping peer would never report its upgrade
+                return False
+        return True
+
+    def _finds_keys_everywhere(self, spec: CommandSpec, args: list[bytes], caller: Caller) -> bool:
+        """Whether SORT must read the keys of its patterns in all datacenters."""
         has_patterns = spec.patterns is not None and bool(spec.patterns(args))
         return has_patterns and primary_reads.reads_everywhere(self.router, caller)
 
@@ -328,7 +339,9 @@ class Spanning:
         client = None if isinstance(caller, Request) else caller.lanes
         if primary_reads.compares_first(self.router, spec, args, caller, script):
             run = partial(self._submit, spec, args, script=script, client=client)
-            primary_reads.submit(self.router, spec, args, caller, run)
+            has_more = self._finds_keys_everywhere(spec, args, caller)
+            then = partial(compare_found, self.router, run) if has_more else run
+            primary_reads.submit(self.router, spec, args, caller, then)
             return None
         return self._submit(spec, args, caller, script, client)
 
@@ -379,7 +392,7 @@ class Spanning:
 
     def _chases_locks(self, spec: CommandSpec, args: list[bytes], caller: Caller) -> bool:
         """Whether a SORT has waited, and finds locked keys. Each recall of its source could bring more."""
-        if not isinstance(caller, Forward) or self._must_gather(spec, args, caller):
+        if not isinstance(caller, Forward) or self._finds_keys_everywhere(spec, args, caller):
             return False
         return leads_to_lock(self.router.keyspace, spec, args)
 

@@ -29,11 +29,17 @@ from trio_dynomite.cluster.links.clocks import PROMPT_S
 from trio_dynomite.cluster.replication.batch import nothing_done
 from trio_dynomite.coordinator.limits.eviction import refusal_when_full
 from trio_dynomite.coordinator.locks.commit_log import CommitLog
-from trio_dynomite.coordinator.locks.copies import KEYS_MAX, SAMPLE, Copies, Draw, Run
+from trio_dynomite.coordinator.locks.copies import SAMPLE, Copies, Draw, Run
 from trio_dynomite.coordinator.locks.ledger import Ledger
 from trio_dynomite.coordinator.locks.messages import WINDOW, level_on, may_write
 from trio_dynomite.coordinator.locks.search import Search, StandIns
-from trio_dynomite.coordinator.requests.internal_commands import BEHIND, inner_of, needs_values, note_passed
+from trio_dynomite.coordinator.requests.internal_commands import (
+    BEHIND,
+    KEYS_MAX,
+    extents_of,
+    inner_of,
+    note_passed,
+)
 from trio_dynomite.coordinator.requests.request import Request, over_limit
 from trio_dynomite.coordinator.requests.request_id import UNDONE
 from trio_dynomite.coordinator.requests.safe_levels import compare_keys
@@ -53,6 +59,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.requests.router import Router
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
+    from trio_dynomite.data.excerpts import Extent
 
 NOT_LOCKED = nothing_done("the keys could not be borrowed from their primaries in time")
 _TOO_MANY = error(
@@ -89,8 +96,8 @@ class Job(Request):
     keys: dict[bytes, None] = field(kw_only=True)
     """The keys that it has declared, and those that its trials have found."""
     post: Post = field(kw_only=True)
-    needs_values: bool = True
-    """If not, the outlines of its keys are enough."""
+    extents: dict[bytes, Extent] = field(factory=dict)
+    """For the keys of which excerpts are enough, how much it needs."""
     name: bytes = b""
     after: bytes = b""
     """The name of its client's request that must run first."""
@@ -201,7 +208,7 @@ class Job(Request):
         return not is_cut
 
     def _lacking(self, ledger: Ledger, keys: Iterable[bytes]) -> list[bytes]:
-        return ledger.lacking(keys, self.number, needs_values=self.needs_values)
+        return ledger.lacking(keys, self.number, self.extents)
 
     def acquire(self, ledger: Ledger) -> list[bytes]:
         """Lock the keys that it lacks, or begin to collect them. Return the first ones."""
@@ -210,7 +217,7 @@ class Job(Request):
             self.collections += not self.is_collecting
             self.asked, self.missing = [], lacking
             return lacking[:WINDOW]
-        ledger.want(lacking, needs_values=self.needs_values)
+        ledger.want(lacking, self.extents)
         return lacking
 
     def collect(self, ledger: Ledger, window: int) -> None:
@@ -223,7 +230,7 @@ class Job(Request):
             asked += self._lacking(ledger, self.missing[-room:])
             del self.missing[-room:]
         self.asked = asked
-        ledger.want(asked, needs_values=self.needs_values)
+        ledger.want(asked, self.extents)
 
     def expire(self) -> None:
         """Answer with an error: it has not run.
@@ -308,11 +315,11 @@ class TxnCoordinator:
         job.origin, job.origin_until_ms = int(origin), float(until_ms)
         job.write_level, deadlines, turn = level, self.post.deadlines, self.router.turn
         job.deadline_s = deadlines.within(job.until_ms, turn, job.deadline_s)
-        job.since_s, job.needs_values = turn.mono_s, needs_values(inner, inner_args)
+        job.since_s, job.extents = turn.mono_s, extents_of(inner, inner_args)
         job.begin(self.load, deadlines, turn.mono_s)
         self._queue.append(job)
         if self.ledger is not None and len(keys) <= WINDOW:
-            self.ledger.expect(keys, needs_values=job.needs_values)
+            self.ledger.expect(keys, job.extents)
         self.wake()
         return None
 
@@ -423,6 +430,8 @@ class TxnCoordinator:
                 is_over = is_over or (one.is_collecting and self._collect(ledger, one))
                 if not is_over:
                     names.add(one.name)
+                    if not (is_first or one.is_collecting):
+                        ledger.widen(one.extents)
                     if one.search is not None:
                         searching.append(one)
             else:
@@ -521,6 +530,7 @@ class TxnCoordinator:
             look_ahead,
             wants_sample=is_small,
             stand_ins=stand_ins,
+            extents=job.extents,
         )
         if run is None:
             run = self._run_at_earlier_time(ledger, job, known)
@@ -537,7 +547,7 @@ class TxnCoordinator:
         done.append((job.wait(), job, run))
         self._stay_alive(job)
         job.advanced()
-        job.args, job.keys = [], {}  # its deadline keeps this object for a while
+        job.args, job.keys, job.extents = [], {}, {}  # its deadline keeps this object for a while
         return True
 
     def _run_at_earlier_time(self, ledger: Ledger, job: Job, known: int) -> Run | bytes | None:

@@ -8,6 +8,7 @@ it reads from several primaries is each from its own moment.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from functools import partial
 from math import inf
 from typing import TYPE_CHECKING
@@ -18,7 +19,9 @@ from trio_dynomite.cluster.replication.batch import nothing_done
 from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.coordinator.requests.internal_commands import OWNED, PROBE, RECORDS, unpack
 from trio_dynomite.coordinator.requests.lanes import NO_LANES
+from trio_dynomite.coordinator.requests.primary_reads import compare
 from trio_dynomite.coordinator.requests.request import NOBODY, ReplyTo, Request, run_late
+from trio_dynomite.coordinator.requests.router import ask
 from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.effect import unpack_record
 from trio_dynomite.data.merge import refresh_value
@@ -180,6 +183,25 @@ class Gather(Request):
             if self.replica_set is None:
                 return router.executor.execute(self.spec, self.args, self.resp)
             return router.submit_to(self.replica_set, self.spec, self.args, caller)
+
+
+def compare_found(router: Router, run: Callable[[Request], bytes | None], sort: Request) -> None:
+    """Have the primaries compare and repair the keys that SORT's patterns lead to now, and then `run` it."""
+    source, level = sort.args[1], sort.read_level
+
+    def fetched(reply: bytes) -> None:
+        if is_error(reply):
+            sort.waiter.done(reply)
+            return
+        with Guests(router.keyspace, {source: unpack_record(unpack(reply)[0])}):
+            keys = sort.spec.all_keys(router.keyspace, sort.args)
+        compare(router, [*dict.fromkeys(keys)], level, compared)
+
+    def compared(failure: bytes | None) -> None:
+        if (reply := failure or run(sort)) is not None:
+            sort.waiter.done(reply)
+
+    ask(router, RECORDS, [RECORDS.name.encode(), source], (level, level), ReplyTo(fetched))
 
 
 @define

@@ -24,6 +24,7 @@ from trio_dynomite.commands.table import TABLE, find, lookup
 from trio_dynomite.coordinator.requests.versions import has_changed, version
 from trio_dynomite.data.databases import name_of
 from trio_dynomite.data.effect import pack_record
+from trio_dynomite.data.excerpts import Extent
 from trio_dynomite.data.uses import Use
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import NULL, NULL_ARRAY, OK, array, bulk, error, integer
@@ -45,6 +46,8 @@ ON_TXN_COORDINATOR = (
     " with the pattern's hash tag (with four racks or more, in EVAL_RO), or call KEYS or SCAN outside"
 )
 CROSS_SLOT = error("CROSSSLOT Keys in request don't hash to the same slot")
+KEYS_MAX = 100_000
+"""The most keys that one request may lock."""
 _PASSED_MAX = 10_000
 
 
@@ -361,13 +364,22 @@ def only_reads(spec: CommandSpec, args: list[bytes]) -> bool:
     return all(one is None or only_reads(one, entry) for one, entry in specs)
 
 
-def needs_values(spec: CommandSpec, args: list[bytes]) -> bool:
-    """As in `CommandSpec`, also for a transaction. WATCH compares the versions of values."""
-    if spec is not TRANSACTION:
-        return spec.needs_values
-    watched, commands = _decode(args[1])
-    specs = (find(entry) for entry in commands if isinstance(entry, list))
-    return bool(watched) or any(one is None or one.needs_values for one in specs)
+def extents_of(spec: CommandSpec, args: list[bytes]) -> dict[bytes, Extent]:
+    """Return how much a request needs of each key; nothing if it needs the whole values.
+
+    WATCH does, because it compares their versions."""
+    watched, entries = _decode(args[1]) if spec is TRANSACTION else ((), [args])
+    extents: dict[bytes, Extent] = {}
+    for entry in [entry for entry in entries if isinstance(entry, list)]:
+        if watched or (one := find(entry)) is None or one.extents is None:
+            return {}
+        keys = one.keys(entry)
+        try:
+            for key, extent in zip(keys, one.extents(entry, keys), strict=True):
+                extents[key] = extents[key].plus(extent) if key in extents else extent
+        except CommandError:  # which the command will say, too
+            return {}
+    return extents
 
 
 def unpack(reply: bytes) -> Any:

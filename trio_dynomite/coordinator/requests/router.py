@@ -34,6 +34,9 @@ class Router(Protocol):
     def may_lock(self) -> bool:
         """Whether requests may use keys of several primaries: the storage can keep key locks."""
 
+    def has_excerpts(self, keys: list[bytes]) -> bool:
+        """Whether locks on these keys would send excerpts, as far as is known. Those of 0.5.0 do not."""
+
     def are_free(self, keys: list[bytes]) -> bool:
         """Whether no lock keeps commands away from these keys on this node."""
 
