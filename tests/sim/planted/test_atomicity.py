@@ -6,9 +6,12 @@ from typing import Any
 import pytest
 
 from tests.sim.planted.planting import find
+from trio_dynomite.coordinator.blocking import blocking
 from trio_dynomite.coordinator.locks.spanning import Spanning
 from trio_dynomite.coordinator.requests.double_read import DoubleRead
-from trio_dynomite.testing.storms import spanning, transacting
+from trio_dynomite.testing.storms import spanning
+from trio_dynomite.testing.storms.spanning import Feeds, Priorities
+from trio_dynomite.testing.storms.transacting import Alike, Texts
 
 Plant = Callable[[pytest.MonkeyPatch], None]
 
@@ -32,13 +35,23 @@ def read_once(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(DoubleRead, "_end_round", end_round)
 
 
+def pop_in_parts(patch: pytest.MonkeyPatch) -> None:
+    patch.setattr(blocking, "must_be_joint", lambda *request: False)
+
+
 @pytest.mark.parametrize(
     ("plant", "checker", "known"),
-    [(split_writes, "Alike", 0), (read_once, "Alike", 0), (read_once, "Texts", 0)],
+    [
+        (split_writes, Alike, 0),
+        (read_once, Alike, 0),
+        (read_once, Texts, 0),
+        (pop_in_parts, Priorities, 0),
+        (pop_in_parts, Feeds, 0),
+    ],
 )
 def test_a_planted_fault_is_found(
-    plant: Plant, checker: str, known: int, monkeypatch: pytest.MonkeyPatch
+    plant: Plant, checker: type, known: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(spanning, "CHECKERS", (getattr(transacting, checker),))
+    monkeypatch.setattr(spanning, "CHECKERS", (checker,))
     plant(monkeypatch)
-    find(f"{plant.__name__} {checker}", "spanning", known)
+    find(f"{plant.__name__} {checker.__name__}", "spanning", known)

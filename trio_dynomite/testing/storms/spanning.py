@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable
+from functools import partial
 from typing import Any, ClassVar
 
-from attrs import define
+from attrs import define, field
 
 from trio_dynomite.config.settings import Settings
 from trio_dynomite.data.databases import commit_log_of
+from trio_dynomite.testing.contents import parsed
 from trio_dynomite.testing.layouts import layout
+from trio_dynomite.testing.replies import Result, result_of
 from trio_dynomite.testing.storms.growing import GrowingStorm
 from trio_dynomite.testing.storms.shared import Shared
 from trio_dynomite.testing.storms.transacting import (
@@ -73,7 +76,76 @@ class Accounts(Group):
         return f"has the balances {balances}" if sum(balances) else None
 
 
-CHECKERS: tuple[type[Shared], ...] = (Appends, Bank, Dispatched, Accounts, Texts, Alike)
+@define(eq=False)
+class Priorities(Group):
+    """Queues that get each job together. A pop takes from a later one only if the earlier ones are empty.
+
+    So a job leaves the queues in their order: no earlier one has it once a later one has delivered it."""
+
+    taken: set[tuple[bytes, bytes]] = field(factory=set)
+
+    def act(self, name: str) -> None:
+        """Add a job to all queues, and let about as many workers take one meanwhile."""
+        rng, job = self.workload.rng, b"%d" % next(self.numbers)
+        self.workload.ask(name, self.level(), [[b"RPUSH", key, job] for key in self.keys], lambda reply: None)
+        for worker in rng.choices(self.nodes, k=rng.randint(2, 5)):
+            self.soon(partial(self._pop, worker))
+
+    def _pop(self, name: str) -> None:
+        def replied(reply: bytes) -> None:
+            if result_of(reply) is not Result.DONE or (found := parsed(reply)) is None:
+                return
+            key, job = found
+            if (key, job) in self.taken:
+                self.workload.fault(f"{key!r} delivered {job!r} twice")
+            self.taken.add((key, job))
+            for earlier in self.keys[: self.keys.index(key)]:
+                self.send_next(name, [b"LPOS", earlier, job], partial(self._looked_for, earlier, job))
+
+        self.workload.ask(name, self.level(), [b"BLPOP", *self.keys, b"0.3"], replied)
+
+    def _looked_for(self, key: bytes, job: bytes, reply: bytes) -> None:
+        if result_of(reply) is Result.DONE and parsed(reply) is not None:
+            self.workload.fault(f"a pop passed over {job!r} in {key!r}")
+
+    def verdict(self, held: Any) -> str | None:
+        """Check that no job is left that was delivered."""
+        left = {(key, job) for key, jobs in held.items() for job in jobs or ()}
+        return f"still has the delivered jobs {left & self.taken}" if left & self.taken else None
+
+
+@define(eq=False)
+class Feeds(Group):
+    """Streams that get each entry together. A consumer gets it from all of them, or from none."""
+
+    def act(self, name: str) -> None:
+        """Add an entry to all streams, and let two consumers read meanwhile."""
+        rng, entry = self.workload.rng, b"%d" % next(self.numbers)
+        add = [[b"XGROUP", b"CREATE", key, b"group", b"0", b"MKSTREAM"] for key in self.keys]
+        add += [[b"XADD", key, b"*", b"entry", entry] for key in self.keys]
+        self.workload.ask(name, self.level(), add, lambda reply: None)
+        for consumer in rng.choices(self.nodes, k=2):
+            self.soon(partial(self._read, consumer))
+
+    def _read(self, name: str) -> None:
+        def replied(reply: bytes) -> None:
+            if result_of(reply) is Result.DONE and (found := parsed(reply)) is not None:
+                entries = [[fields for _, fields in stream] for _, stream in found]
+                if entries != entries[:1] * len(self.keys):
+                    self.workload.fault(f"{name} delivered {found}, a part of a transaction")
+
+        options = self.workload.rng.choice(([], [b"BLOCK", b"300"], [b"BLOCK", b"300", b"COUNT", b"1"]))
+        request = [b"XREADGROUP", b"GROUP", b"group", name.encode(), *options, b"STREAMS", *self.keys]
+        request += [b">"] * len(self.keys)
+        self.workload.ask(name, self.level(), request, replied, refusals=(b"-NOGROUP",))
+
+    def verdict(self, held: Any) -> str | None:
+        """Check that all streams have the same entries."""
+        entries = {tuple([fields for _, fields in stream or ()]) for stream in held.values()}
+        return f"has the entries {held}" if len(entries) > 1 else None
+
+
+CHECKERS: tuple[type[Shared], ...] = (Appends, Bank, Dispatched, Accounts, Texts, Alike, Priorities, Feeds)
 
 
 def start_clients(workload: Workload, nodes: list[str]) -> None:
