@@ -238,7 +238,6 @@ class TestOrder:
         assert (spoken(b""), spoken(b"\0"), spoken(b"END\r\n")) == (b"", b"", b"END\r\n")
 
     def test_a_get_of_several_keys_is_one_reply(self, stage: MemcachedStage) -> None:
-        stage.choose(Level.DC_QUORUM)
         keys = [stage.key_led_by("n1"), stage.key_led_by("n2"), stage.key_led_by("n3")]
         assert stage.raw(b"gat 0 " + b" ".join(keys) + b"\r\n") == b""
         assert [name for name, _, _ in stage.asked] == ["n2", "n3"]

@@ -18,7 +18,6 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
-from trio_dynomite.commands.table import lookup
 from trio_dynomite.coordinator.requests import primary_reads
 from trio_dynomite.coordinator.requests.internal_commands import (
     CROSS_SLOT,
@@ -56,6 +55,8 @@ class DoubleRead:
     """Gets a reply for each read."""
     lanes: Lanes = NO_LANES
     """Those of the client, if earlier requests may be under way."""
+    split: Callable[[bytes], list[bytes]] = elements
+    """Finds the replies in that of a transaction."""
     _first: list[bytes] | None = field(default=None, init=False)
     _replies: list[bytes] = field(factory=list, init=False)
     """Those of the reads that this round has begun."""
@@ -114,7 +115,7 @@ class DoubleRead:
     def _lock(self) -> None:
         """Run the reads as a transaction. That sees only what the primaries of this datacenter have."""
         router, reads = self.router, [read for _, read in self.reads]
-        keys = [*{key: None for read in reads for key in lookup(read).keys(read)}]
+        keys = [*{key: None for read in reads for key in WITH_DIGEST.keys([b"", *read])}]
         args = [TRANSACTION.name.encode(), pack_transaction([], [*reads]), *keys]
         waiter = ReplyTo(self._answer)
         request = Request(TRANSACTION, args, self.level, self.level, self.resp, NO_LANES, waiter)
@@ -130,4 +131,4 @@ class DoubleRead:
 
     def _answer(self, reply: bytes) -> None:
         """Pass on an error, or the reply to the transaction."""
-        self.then([reply] * len(self.reads) if is_error(reply) else elements(reply))
+        self.then([reply] * len(self.reads) if is_error(reply) else self.split(reply))

@@ -6,6 +6,7 @@ The session does everything else. A reply that comes later has a place at the en
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -15,10 +16,17 @@ from trio_dynomite.commands.memcached import specs
 from trio_dynomite.commands.memcached.meta import AGAIN, WRITING
 from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.commands.table import TABLE
+from trio_dynomite.coordinator.multi_key.atomic import submit_transaction
+from trio_dynomite.coordinator.requests.double_read import DoubleRead
+from trio_dynomite.coordinator.requests.internal_commands import KEYS_MAX
+from trio_dynomite.coordinator.requests.request import over_limit
+from trio_dynomite.coordinator.requests.router import Router
+from trio_dynomite.data.databases import name_of
+from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.memcached_lines import Request
 from trio_dynomite.protocol.memcached_words import ERROR
 from trio_dynomite.protocol.replies import is_error
-from trio_dynomite.server.deferred import finished_by, intercept
+from trio_dynomite.server.deferred import finished_by, intercept, reply_of
 from trio_dynomite.server.memcached import information
 
 if TYPE_CHECKING:
@@ -52,7 +60,7 @@ def _getting(spec: CommandSpec) -> Answer:
         keys = request.words
         if len(keys) == 1:
             return session.submit(spec, [keys[0], _END])
-        return Several(session, spec, _END).start([[key, b""] for key in keys])
+        return _several(session, spec, [[key, b""] for key in keys])
 
     return get
 
@@ -62,9 +70,43 @@ def _touching(spec: CommandSpec) -> Answer:
         exptime, *keys = request.words
         if len(keys) == 1:
             return session.submit(spec, [keys[0], _END, exptime])
-        return Several(session, spec, _END).start([[key, b"", exptime] for key in keys])
+        return _several(session, spec, [[key, b"", exptime] for key in keys])
 
     return get
+
+
+def _several(session: MemcachedSession, spec: CommandSpec, requests: list[list[bytes]]) -> bytes | None:
+    """Run a get of several keys. At the quorum levels it is atomic, unless they have two homes."""
+    connection, names = session.connection, [name_of(0, key) for key, *_ in requests]
+    level, routers = connection.write_level if spec.write else connection.read_level, set[Router]()
+    with suppress(CommandError):  # which the read of that key will say
+        if level and len(names) <= KEYS_MAX:
+            routers = {session.server.homes.router(connection, [spec], [name]) for name in names}
+    if len(routers) != 1 or not (router := routers.pop()).may_lock:
+        return Several(session, spec).start(requests)
+    named = [[specs.NAMES[spec.name], name, *args[1:]] for name, args in zip(names, requests, strict=True)]
+    if spec.write:
+        submit = partial(submit_transaction, router, [(spec, args) for args in named], [], connection)
+        return finished_by(connection, submit, lambda reply: _joined(_items_in(reply)))
+
+    def read(done: Callable[[bytes], None]) -> None:
+        def answer(items: list[bytes]) -> None:
+            done(_joined(items))
+
+        reads = [(router.table.of_key(args[1]), args) for args in named]
+        DoubleRead(router, reads, level, connection.resp, answer, connection.lanes, _items_in).start()
+
+    return over_limit(session.server.coordinator.load, connection) or reply_of(connection, read, stalls=True)
+
+
+def _items_in(reply: bytes) -> list[bytes]:
+    """Return the items in the reply to a transaction, as one piece: they are not in Redis's protocol."""
+    return [reply if is_error(reply) else reply.partition(b"\r\n")[2]]
+
+
+def _joined(items: list[bytes]) -> bytes:
+    """If one key has failed, its error is the whole reply, because clients stop reading at an error."""
+    return next(filter(is_error, items), None) or b"".join([*items, _END])
 
 
 def _set(session: MemcachedSession, request: Request) -> bytes | None:
@@ -185,14 +227,10 @@ ANSWERS: Mapping[bytes, Answer] = {
 
 @define(eq=False)
 class Several:
-    """A get of several keys: one concurrent read for each, and one reply in the order of the keys.
-
-    If one of them fails, the error is the whole reply, because clients stop reading at an error.
-    """
+    """A get of several keys: one concurrent read for each, and one reply in the order of the keys."""
 
     session: MemcachedSession
     spec: CommandSpec
-    end: bytes
     _parts: list[bytes | None] = field(factory=list)
     _missing: int = 0
     _place: Place | None = None
@@ -220,6 +258,4 @@ class Several:
             self._place.done(self._reply())
 
     def _reply(self) -> bytes:
-        parts = [part for part in self._parts if part is not None]
-        wrong = next((part for part in parts if is_error(part)), None)
-        return b"".join([*parts, self.end]) if wrong is None else wrong
+        return _joined([part for part in self._parts if part is not None])
