@@ -208,7 +208,8 @@ class Caller:
             self.hub.turn(lambda: channel.close("the handshake took too long"))
             raise
         if greeting.failure:
-            raise UnprovenError(greeting.failure)
+            failure = greeting.failure
+            raise UnprovenError(self.certificates.explained(failure) if self.certificates else failure)
         if greeting.ended:
             raise ConnectionError(greeting.ended)
         return Line(pipe, pipe.certificate if isinstance(pipe, TlsPipe) and is_verified else None, greeting)

@@ -63,6 +63,9 @@ class Certificates(Protocol):
     def share(self, common: Common) -> None:
         """Exchange with the other nodes and proxies what all of them show to clients."""
 
+    def explained(self, failure: str) -> str:
+        """Return why a handshake with a peer has failed, with the likely cause."""
+
 
 @define(eq=False)
 class InFiles:
@@ -93,6 +96,10 @@ class InFiles:
 
     def share(self, common: Common) -> None:
         """Do nothing: the files have the whole chain."""
+
+    def explained(self, failure: str) -> str:
+        """Return it as it is."""
+        return failure
 
     def look(self) -> None:
         """Reload the files if they have changed."""

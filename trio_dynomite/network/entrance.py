@@ -132,7 +132,8 @@ class Visitor:
         self.pipe.close_when_sent()
 
     def _log(self, reason: str) -> None:
-        refusals = self.entrance.cluster.strangers.refusals
+        refusals, certificates = self.entrance.cluster.strangers.refusals, self.entrance.certificates
+        reason = certificates.explained(reason) if certificates else reason
         refusals.log("peer.refused", peer="?", address=self.caller, reason=reason)
 
     def _leave(self) -> None:

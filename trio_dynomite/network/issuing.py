@@ -162,6 +162,12 @@ class Issued:
 
         common.topics[CROSSED] = Topic(self._encoded, merge)
 
+    def explained(self, failure: str) -> str:
+        """Name the secret if one end does not trust the other."""
+        if not any([words in failure for words in ("not trusted", "unknown ca")]):
+            return failure
+        return f"{failure}; peers.secret is probably not the same on both, since certificates derive from it"
+
     async def run(self) -> None:
         """Keep the file up to date."""
         logged = ""

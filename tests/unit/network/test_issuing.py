@@ -17,6 +17,7 @@ from trio_dynomite.errors import ConfigError
 from trio_dynomite.network import authority, issuing
 from trio_dynomite.network.authority import seed_of
 from trio_dynomite.network.certificates import Certificates
+from trio_dynomite.network.hub.tls import reason_of
 from trio_dynomite.network.issuing import certificates_of, proxy_certificates
 
 
@@ -150,3 +151,12 @@ def test_node_without_a_secret_keeps_its_ca_or_does_not_start() -> None:
     with pytest.raises(ConfigError, match="cannot be written"):
         certificates_of(settings(None, path="file"), "a")
     assert is_trusted(certificates_of(settings(b"one", path="file"), "a"), issuing.of_secret(b"one"))
+
+
+def test_failure_of_trust_names_the_secret() -> None:
+    own, other = (certificates_of(settings(bytes([n]) * 32, path=f"data{n}"), "a") for n in (1, 2))
+    with pytest.raises(ssl.SSLError) as failure:
+        shake(other.now.peers, own.now.calls)
+
+    assert "peers.secret" in own.explained(reason_of(failure.value))
+    assert own.explained("wrong version number") == "wrong version number"
