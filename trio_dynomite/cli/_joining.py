@@ -184,10 +184,12 @@ def _write(path: Path, source: Path, seeds: list[tuple[str, int]], node: dict[st
     import tomlkit
 
     from trio_dynomite.config.text import read_text
+    from trio_dynomite.config.upgrade import NEW_FILE
     from trio_dynomite.membership.seeds import joined
     from trio_dynomite.storage.files import hand_over, sync_file
 
-    document = tomlkit.parse(read_text(source)).unwrap()
+    text = read_text(source)
+    document, head = tomlkit.parse(text).unwrap(), f"{NEW_FILE}\n\n" if NEW_FILE in text else ""
     document.setdefault("cluster", {})["seeds"] = [joined(*seed) for seed in seeds]
     document.pop("nodes", None)  # the table comes last, from where operators copy it
     document["nodes"] = [node]
@@ -203,7 +205,7 @@ def _write(path: Path, source: Path, seeds: list[tuple[str, int]], node: dict[st
                 )
             return
         with open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w", encoding="utf-8") as file:
-            file.write(tomlkit.dumps(document))
+            file.write(head + tomlkit.dumps(document))
         sync_file(path)
         hand_over([path], source)
     except (OSError, ValueError) as why:

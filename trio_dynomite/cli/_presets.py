@@ -74,8 +74,11 @@ class Setup(NamedTuple):
 
 def text(setup: Setup) -> str:
     """Return the configuration."""
+    from trio_dynomite.config.upgrade import NEW_FILE
+
     parts = [
         f"# A trio-dynomite {setup.purpose}. To see every setting:  trio-dynomite init --full FILE\n",
+        f"{NEW_FILE}\n",
         f'\n[cluster]\nname = "{setup.purpose}" # choose it before the first start\n',
         f"base_port = {setup.port} # for clients; {setup.port + 1} is for the other nodes,"
         f" {setup.port + 2} for HTTP on loopback\n",

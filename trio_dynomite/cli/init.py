@@ -284,7 +284,9 @@ def _keep_or_make(path: Path) -> bool:
 
 def _full_text(port: int, nodes: int, start: str, secret: str, *, has_tls: bool) -> str:
     """The file with every setting; `secret` is the name of the one beside it."""
-    head = _HEAD.format(nodes=many(nodes, "node"), start=start)
+    from trio_dynomite.config.upgrade import NEW_FILE
+
+    head = _HEAD.format(nodes=many(nodes, "node"), start=start) + f"{NEW_FILE}\n"
     sections = _all_settings(port).replace(_SECRET_COMMENTED, f"secret = {{ file = {json.dumps(secret)} }}")
     if has_tls:
         sections = sections.replace('\n# tls = "all"', '\ntls = "all"')

@@ -13,6 +13,8 @@ from trio_dynomite.config.settings import Settings
 from trio_dynomite.model import Level
 from trio_dynomite.topology.homes import NO_HOME
 
+NEW_FILE = "# Written for trio-dynomite 0.6.0 or later."
+"""A line of the files that we ship or write. They have no former behaviour."""
 Line = tuple[str, str, str]
 """A section, a key, and its value in TOML."""
 

@@ -10,6 +10,7 @@ import sys
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from functools import cache, partial
+from pathlib import Path
 
 from trio_dynomite.cli.launch import exits
 from trio_dynomite.config import Settings, kinds, load, upgrade
@@ -20,6 +21,7 @@ from trio_dynomite.config.load import stated_in
 from trio_dynomite.config.nodes import NodeSettings, listening_address
 from trio_dynomite.config.reaching import client_ports
 from trio_dynomite.config.security import NO_SECRET
+from trio_dynomite.config.text import read_text
 from trio_dynomite.errors import ConfigError
 from trio_dynomite.storage.folder import is_saving
 
@@ -53,7 +55,7 @@ def run(options: argparse.Namespace) -> int:
         if options.command == "check":
             for warning in filter(None, (homes_warning(settings), destination_warning(settings.backup))):
                 print(f"{options.file}: warning: {warning}", file=sys.stderr)
-            return check(settings, stated_in(options.file, os.environ, options.set))
+            return check(settings, options)
         if options.command == "restore":
             return restore_one(settings, options)
         if options.node is not None:
@@ -69,10 +71,8 @@ def run(options: argparse.Namespace) -> int:
         return exits.CLEAN
 
 
-def check(settings: Settings, stated: Collection[str]) -> int:
-    """Print the ring and the owners of its parts. The configuration is valid if this function is called.
-
-    `stated` names the settings that it gives."""
+def check(settings: Settings, options: argparse.Namespace) -> int:
+    """Print the ring and the owners of its parts. The configuration is valid if this function is called."""
     from trio_dynomite.topology import describe, partitioner, planner, ring
 
     chosen = partitioner.make(settings.cluster.partitioner, settings.cluster.hash_tag)
@@ -85,7 +85,7 @@ def check(settings: Settings, stated: Collection[str]) -> int:
     print(described, end="")
     if settings.cluster.seeds is not None and "\nwarning: " in described:
         print("This counts only the nodes of the file. If others have joined, add them to [[nodes]].")
-    _print_former_lines(settings, stated)
+    _print_former_lines(settings, options)
     sys.stdout.flush()
     return exits.CLEAN
 
@@ -97,10 +97,15 @@ def _check_without_secret(options: argparse.Namespace) -> None:
             options.file, os.environ, [*options.set, "peers.strict=false"], base_port=options.port
         )
         if settings.peers.secret is None:
-            _print_former_lines(settings, stated_in(options.file, os.environ, options.set) - {"peers.strict"})
+            _print_former_lines(settings, options, unstated={"peers.strict"})
 
 
-def _print_former_lines(settings: Settings, stated: Collection[str]) -> None:
+def _print_former_lines(
+    settings: Settings, options: argparse.Namespace, unstated: Collection[str] = ()
+) -> None:
+    if upgrade.NEW_FILE in read_text(Path(options.file)):
+        return
+    stated = stated_in(options.file, os.environ, options.set).difference(unstated)
     if lines := upgrade.former_lines(settings, stated):
         print("\nIf you upgrade from 0.5.0, these lines keep its behaviour (docs/upgrade.md):\n")
         print(upgrade.as_toml(lines), end="")

@@ -10,6 +10,7 @@ from attrs import define, field, frozen
 
 from trio_dynomite.access.passwords import HASH_MARK, hashed
 from trio_dynomite.config.load import KEYS
+from trio_dynomite.config.upgrade import NEW_FILE
 
 PASSWORD_FILE = "cluster.password"
 _SECRET_FILE = "cluster.secret"
@@ -85,7 +86,10 @@ class Draft:
             f"Converted from {self.source} by `trio-dynomite convert`. Each setting is followed by its "
             "original line. Lines without a counterpart are listed at the end, with the reason."
         )
-        found = [_comment(head), *[_comment(f"STILL TO DECIDE: {problem}") for problem in self.open]]
+        found = [
+            f"{_comment(head)}\n{NEW_FILE}",
+            *[_comment(f"STILL TO DECIDE: {problem}") for problem in self.open],
+        ]
         for step in self.todo:
             text, *commands = step.splitlines()
             found.append("\n# ".join([_comment(f"TO DO: {text}"), *map(_plain, commands)]))

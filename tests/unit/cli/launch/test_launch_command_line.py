@@ -17,6 +17,7 @@ from trio_dynomite.cli import _ports, _program
 from trio_dynomite.cli.launch import command_line, commands, machine
 from trio_dynomite.cli.launch.welcome import welcome
 from trio_dynomite.config import checks, load
+from trio_dynomite.config.upgrade import NEW_FILE
 
 SECURED = ("access.requirepass=x", "peers.secret=sixteen letters!")
 CLUSTER_TOML = str(Path(__file__).parents[4] / "cluster.toml")
@@ -52,7 +53,15 @@ def test_check_prints_the_lines_that_keep_the_former_defaults(
 
     assert command_line.run(["check", str(file), "--set", "rocksdb.durability=always"]) == 0
     assert capsys.readouterr().out.endswith('(docs/upgrade.md):\n\n[storage]\nengine = "memory"\n')
-    assert command_line.run(["check", CLUSTER_TOML]) == 0
+
+
+def test_check_prints_no_such_lines_for_new_files(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    file = str(tmp_path / "cluster.toml")
+    assert command_line.run(["init", "--hosts", "192.0.2.1,192.0.2.2,192.0.2.3", "--port", "7100", file]) == 0
+    capsys.readouterr()
+
+    assert command_line.run(["check", file]) == 0
+    assert command_line.run(["check", CLUSTER_TOML, "--set", "admin.host=0.0.0.0"]) == 0
     assert "upgrade" not in capsys.readouterr().out
 
 
@@ -76,10 +85,12 @@ def test_environment_variables_override_the_file(
 
 
 def test_check_prints_the_lines_for_an_upgrade_also_if_the_secret_is_missing(
-    capsys: pytest.CaptureFixture[str],
+    tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
+    file = tmp_path / "cluster.toml"
+    file.write_text(Path(CLUSTER_TOML).read_text().replace(NEW_FILE, ""))
     given = ["--set", "nodes.node1.host=192.0.2.1", "--set", "access.requirepass=x"]
-    assert command_line.run(["check", CLUSTER_TOML, *given]) == 2
+    assert command_line.run(["check", str(file), *given]) == 2
     output, errors = capsys.readouterr()
     assert "peers.secret: missing" in errors
     assert "[peers]\nstrict = false\n\n[tls]\nports = []\n" in output
