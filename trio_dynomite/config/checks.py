@@ -212,9 +212,15 @@ def check_seeds(cluster: Cluster) -> Iterator[Problem]:
 def check_rocksdict(settings: Settings, file: str) -> None:
     """Raise ConfigError if the nodes need RocksDB, and lack it. A client that reads the file does not."""
     uses_rocksdb = kinds.ROCKSDB in map(settings.engine_of, settings.nodes) or settings.rocksdb.backup_every
-    if uses_rocksdb and find_spec("rocksdict") is None:
-        why = f"RocksDB needs the package rocksdict, which is not installed: {install_command('rocksdict')}"
+    if uses_rocksdb and (why := lack_of_rocksdict("RocksDB")):
         raise ConfigError(file, (ConfigProblem("storage.engine", why),))
+
+
+def lack_of_rocksdict(what: str) -> str:
+    """Return the message that `what` cannot do without this package; "" if it is installed."""
+    if find_spec("rocksdict") is not None:
+        return ""
+    return f"{what} needs the package rocksdict, which is not installed: {install_command('rocksdict')}"
 
 
 def install_command(package: str) -> str:

@@ -58,9 +58,8 @@ async def run(
     if not await until_resolved(host, stop, partial(log.warning, "waiting for this node's host", host=host)):
         return
     await ports.wait_free(settings, name, stop)
-    certificates = certificates_if_needed(
-        settings, name
-    )  # for all runs, since files may be half replaced later
+    # For all runs, since files may be half replaced later.
+    certificates = certificates_if_needed(settings, name)
     if certificates is not None:
         from trio_dynomite.node.upgrading import check_defaults
 

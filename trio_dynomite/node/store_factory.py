@@ -10,7 +10,6 @@ import math
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
-from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -19,7 +18,7 @@ import attrs
 from trio_dynomite.cluster.hints.folder import DiskFolder
 from trio_dynomite.cluster.hints.keeper import HintKeeper
 from trio_dynomite.config import Settings, kinds
-from trio_dynomite.config.checks import install_command
+from trio_dynomite.config.checks import lack_of_rocksdict
 from trio_dynomite.config.servers import NO_FILE
 from trio_dynomite.coordinator.coordinator import Coordinator
 from trio_dynomite.errors import BackupError, ConfigError, ConfigProblem, DynomiteError
@@ -324,8 +323,8 @@ def make_saver(settings: Settings, coordinator: Coordinator, turn: Turn) -> Save
         return _snapshotter(settings, coordinator, turn)
     if settings.storage.engine != kinds.REDIS or settings.is_passthrough:
         raise BackupError("memcached and a pass-through cache have no backups")
-    if find_spec("rocksdict") is None:
-        raise BackupError(f"backups of a Redis need the package rocksdict: {install_command('rocksdict')}")
+    if why := lack_of_rocksdict("a backup of a Redis"):
+        raise BackupError(why)
     return _copies(settings, coordinator, turn)
 
 

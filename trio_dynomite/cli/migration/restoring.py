@@ -18,7 +18,6 @@ from argparse import Namespace
 from collections import Counter
 from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from importlib.util import find_spec
 from pathlib import Path
 
 import trio
@@ -57,7 +56,7 @@ from trio_dynomite.client.errors import ClientError
 from trio_dynomite.commands.dump.export import Request
 from trio_dynomite.commands.patterns import compile_glob
 from trio_dynomite.config import load
-from trio_dynomite.config.checks import install_command
+from trio_dynomite.config.checks import lack_of_rocksdict
 from trio_dynomite.data import databases
 from trio_dynomite.data.databases import RESTORING
 from trio_dynomite.errors import BackupError, ConfigError, MigrationError
@@ -271,8 +270,8 @@ def _size_of(part: Part) -> int:
 
 def _check_readable(backup: Manifest) -> None:
     """Raise MigrationError if this machine cannot read a part."""
-    if any(["CURRENT" in part.files for part in backup.parts]) and find_spec("rocksdict") is None:
-        raise MigrationError(f"this backup needs the package rocksdict: {install_command('rocksdict')}")
+    if any(["CURRENT" in part.files for part in backup.parts]) and (why := lack_of_rocksdict("this backup")):
+        raise MigrationError(why)
     needed = max(map(_size_of, backup.parts))
     if (free := free_bytes(Path(tempfile.gettempdir()))) < needed:
         raise MigrationError(
