@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     import ssl
 
     from trio_dynomite.cli._nodes import AdminPort
-    from trio_dynomite.cli._tls import Trust
+    from trio_dynomite.network.trust import Trust
 
 
 class Access:

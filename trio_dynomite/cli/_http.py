@@ -28,7 +28,6 @@ _ANSWER_S = 60.0
 _WANTS_ADMIN_TOKEN, _CONFLICT = 401, 409
 _NEEDS_ADMIN_TOKEN = "reading needs a token: --token-file, or TRIO_DYNOMITE_ADMIN_TOKEN in the environment"
 _BUSY = "It accepts connections, so it is overloaded or paused: look at its machine and its log."
-_UNTRUSTED = "not trusted"
 
 
 class NoAnswerError(RefusedError):
@@ -108,8 +107,10 @@ def ask(asked: Targets, path: str) -> tuple[AdminPort, Any]:
         return min(last_resorts, key=lambda one: knows_no_peers(one[1]))
     if conflicts:
         raise ConflictError(conflicts[0])
-    if any(_UNTRUSTED in why for why in failures.values()):
-        asked = asked._replace(advice="Give the file of their CA with --ca.", command="")
+    from trio_dynomite.cli._tls import advice_on_trust
+
+    if advice := advice_on_trust(failures.values()):
+        asked = asked._replace(advice=advice, command="")
     elif has_waited and not connected.issubset(failures):
         asked = asked._replace(advice=_BUSY, command="")
     silent = f"no answer in {BUSY_S if has_waited else _TIMEOUT_S:g} s"

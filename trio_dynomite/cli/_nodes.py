@@ -17,8 +17,8 @@ from trio_dynomite.cli._running import MISUSE, RefusedError
 
 if TYPE_CHECKING:
     from trio_dynomite.cli._access import Access
-    from trio_dynomite.cli._tls import Trust
     from trio_dynomite.config import Settings
+    from trio_dynomite.network.trust import Trust
 
 ADMIN_TOKEN = "TRIO_DYNOMITE_ADMIN_TOKEN"
 _PEER_SECRET = "TRIO_DYNOMITE__PEERS__SECRET"
@@ -100,10 +100,10 @@ def _needs_tls(options: Namespace, place: AdminPort) -> bool:
 
 def _trust(options: Namespace) -> "Trust":
     """The certificates from the options, or else from the configuration, or the secret in the environment."""
-    from trio_dynomite.cli._tls import Trust, can_read
     from trio_dynomite.config.reaching import shown_certificate
     from trio_dynomite.errors import ConfigError
     from trio_dynomite.network.issuing import of_secret, trusted
+    from trio_dynomite.network.trust import Trust, can_read
 
     ca, own = options.ca or "", ("", "")
     if os.path.exists(options.file) and not (options.at and ca):

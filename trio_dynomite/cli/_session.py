@@ -11,7 +11,7 @@ from attrs import define, field
 from trio_dynomite.cli._document import address
 from trio_dynomite.cli._replies import Reply, parse
 from trio_dynomite.cli._running import NO_ANSWER, RefusedError
-from trio_dynomite.cli._tls import connect, why
+from trio_dynomite.cli._tls import advice_on_trust, connect, why
 from trio_dynomite.protocol.replies import bulk_array
 from trio_dynomite.protocol.resp_replies import ReplyScanner
 
@@ -81,7 +81,8 @@ class Session:
             self._socket.settimeout(None)
             self._greet()
             return
-        raise RefusedError(f"No node answers: {', '.join(failures)}. Is the cluster started?", NO_ANSWER)
+        advice = advice_on_trust(failures) or "Is the cluster started?"
+        raise RefusedError(f"No node answers: {', '.join(failures)}. {advice}", NO_ANSWER)
 
     def close(self) -> None:
         """Close the connection."""

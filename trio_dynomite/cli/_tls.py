@@ -2,10 +2,10 @@
 
 import socket
 import ssl
-from collections.abc import Callable
-from typing import NamedTuple
+from collections.abc import Callable, Iterable
 
 from trio_dynomite.cli._running import MISUSE, RefusedError
+from trio_dynomite.network.trust import Trust, can_read
 
 _OTHER_NAME = (62, 64)
 """OpenSSL's codes for a certificate of another name, or of another address."""
@@ -13,17 +13,6 @@ _OTHER_NAME = (62, 64)
 
 _PLAIN = ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE")
 """OpenSSL's words for bytes that are no TLS."""
-
-
-class Trust(NamedTuple):
-    """The certificate files of a client."""
-
-    ca: str = ""
-    """A file with authorities, or its text; empty: those that the machine trusts."""
-    cert: str = ""
-    """To be shown to servers that want a certificate."""
-    key: str = ""
-    """Empty: it is in the file of the certificate, or beside it."""
 
 
 def context(trust: Trust) -> ssl.SSLContext:
@@ -50,15 +39,6 @@ def context(trust: Trust) -> ssl.SSLContext:
     return made
 
 
-def can_read(path: str) -> bool:
-    """Whether there is a file that this user may read."""
-    try:
-        open(path, "rb").close()
-    except OSError:
-        return False
-    return True
-
-
 def connect(
     address: tuple[str, int],
     timeout_s: float,
@@ -82,6 +62,12 @@ def connect(
         except BaseException:
             wire.close()
             raise
+
+
+def advice_on_trust(failures: Iterable[str]) -> str:
+    """Return what to do if one of these texts of `why` is about an unknown CA; else ""."""
+    is_untrusted = any(["not trusted" in failure for failure in failures])
+    return "Check that peers.secret is that of the nodes, or give their CA with --ca." if is_untrusted else ""
 
 
 def why(error: OSError) -> str:

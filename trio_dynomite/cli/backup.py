@@ -95,16 +95,15 @@ def _tls(options: Namespace) -> tuple[Mapping[str, Any], Mapping[str, int]]:
     """The TLS settings for a client, and each node's TLS port. Both are empty unless all nodes have one."""
     if not os.path.exists(options.file):
         return {}, {}
-    from trio_dynomite.cli._tls import can_read
-    from trio_dynomite.config.reaching import client_ports, client_tls
-    from trio_dynomite.network.issuing import trusted
+    from trio_dynomite.config.reaching import client_ports
+    from trio_dynomite.network.trust import trust_of
 
     found = settings(options.file, base_port=options.port)
     if not client_ports(found).has_tls:
         return {}, {}
     # With seeds, the file lists only some nodes; the others are assumed to use the same port.
     ports = {node.name: node.client_tls_port for node in found.nodes}
-    tls = client_tls(found, options.ca or trusted(found, options.file), can_read)
+    tls = trust_of(found, options.file, options.ca or "").for_client
     return tls, defaultdict(lambda: found.nodes[0].client_tls_port, ports)
 
 

@@ -12,8 +12,9 @@ from trio_dynomite.cli import _replies as replies
 from trio_dynomite.cli._options import FILE
 from trio_dynomite.cli._running import CODES, DONE, FAILED, MISUSE, RefusedError
 from trio_dynomite.cli._session import LostError, Session
-from trio_dynomite.cli._tls import Trust, can_read, context
+from trio_dynomite.cli._tls import context
 from trio_dynomite.errors import ConfigError, ProtocolError
+from trio_dynomite.network.trust import Trust, trust_at, trust_of
 from trio_dynomite.protocol.inline import split_arguments
 
 SUMMARY = "run one Redis command, or type commands in a shell with history"
@@ -57,6 +58,8 @@ def run(options: Namespace) -> int:
     else:
         typed = None
     places, trust = _nodes(options, typed)
+    if trust is not None and options.cert:
+        trust = Trust(trust.ca, options.cert)
     trusted = None if trust is None else context(trust)
     session = Session(places, _credentials(options), trusted=trusted, has_maps=options.json)
     if words:
@@ -80,29 +83,22 @@ def _place(text: str) -> tuple[str, int]:
 
 def _nodes(options: Namespace, typed: tuple[str, int] | None) -> tuple[list[tuple[str, int]], Trust | None]:
     """The nodes' addresses and the TLS files, from the options or else the configuration."""
-    path, trust = options.file, Trust(options.ca or "", options.cert or "")
-    if not os.path.exists(path) or (typed and options.ca):
-        if typed is None:
-            raise RefusedError(f"There is no {path} here: name a node, as in 127.0.0.1:8102", MISUSE)
-        return [typed], trust if options.ca else None
+    path = options.file
+    if typed is not None:
+        return [typed], Trust(options.ca) if options.ca else trust_at(typed, path, options.port)
+    if not os.path.exists(path):
+        raise RefusedError(f"There is no {path} here: name a node, as in 127.0.0.1:8102", MISUSE)
     from trio_dynomite.config import load
-    from trio_dynomite.config.reaching import client_ports, has_tls_at, shown_certificate
+    from trio_dynomite.config.reaching import client_ports
 
     try:
         settings = load(path, os.environ, base_port=options.port, needs_secrets=False)
     except ConfigError as error:
-        if typed is not None:
-            return [typed], None
         raise RefusedError(str(error), MISUSE) from None
     ports = client_ports(settings)
-    has_tls = ports.has_tls if typed is None else has_tls_at(settings, *typed)
-    places = [typed] if typed else list(ports.addresses)
-    if not (has_tls or options.ca):
-        return places, None
-    from trio_dynomite.network.issuing import trusted
-
-    own = (options.cert, "") if options.cert else shown_certificate(settings, can_read)
-    return places, Trust(options.ca or trusted(settings, path), *own)
+    return [*ports.addresses], trust_of(
+        settings, path, options.ca or ""
+    ) if ports.has_tls or options.ca else None
 
 
 def _credentials(options: Namespace) -> tuple[bytes, ...]:

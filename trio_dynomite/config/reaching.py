@@ -1,7 +1,6 @@
 """How programs of an operator reach the ports of a cluster: which ones, and with which certificates."""
 
 from collections.abc import Callable
-from typing import Any
 
 from attrs import frozen
 
@@ -51,9 +50,3 @@ def shown_certificate(settings: Settings, can_read: Callable[[str], bool]) -> tu
         return "", ""
     own = [settings.tls.of_node(node.name) for node in settings.nodes]
     return next(((tls.cert, tls.key) for tls in own if can_read(tls.cert) and can_read(tls.key)), ("", ""))
-
-
-def client_tls(settings: Settings, ca: str, can_read: Callable[[str], bool]) -> dict[str, Any]:
-    """The TLS settings of a client (`client.options`) for these ports, whose CA is `ca`."""
-    cert, key = shown_certificate(settings, can_read)
-    return {"tls": True, "tls_ca": ca, "tls_cert": cert, "tls_key": key}

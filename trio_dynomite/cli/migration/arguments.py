@@ -1,21 +1,17 @@
 """Parse the source and the target of an import."""
 
 import os
-from contextlib import suppress
 from pathlib import Path
-from typing import Any
 
 from attrs import evolve
 
 from trio_dynomite.client.errors import DataError
 from trio_dynomite.client.options import PORT, Options, make_options, parse_url
 from trio_dynomite.config import load
-from trio_dynomite.config.addresses import is_loopback
-from trio_dynomite.config.reaching import client_ports, client_tls, has_tls_at
+from trio_dynomite.config.reaching import client_ports
 from trio_dynomite.config.secrets import password_in
-from trio_dynomite.config.security import CA_FOR_CLIENTS
-from trio_dynomite.errors import ConfigError, MigrationError
-from trio_dynomite.network.issuing import trusted
+from trio_dynomite.errors import MigrationError
+from trio_dynomite.network.trust import Trust, trust_at, trust_of
 
 _REDIS_PORT = 6379
 _PORT_MAX = 65535
@@ -49,30 +45,18 @@ def target_options(text: str, variable: str = TARGET_PASSWORD, base_port: int | 
     if is_configuration(text):
         return _with_password(_of_configuration(Path(text), base_port), variable)
     options = _options(text, PORT)
-    return _with_password(evolve(options, **_tls_from_here(options, base_port)), variable)
+    if options.seeds[0][1] and not options.tls_ca:  # a Unix socket has no port
+        options = _trusting(options, trust_at(options.seeds[0], _HERE, base_port, is_tls=options.tls))
+    return _with_password(options, variable)
 
 
-def _tls_from_here(options: Options, base_port: int | None) -> dict[str, Any]:
-    """The TLS settings for a node's address, from the cluster's files in the working directory."""
-    host, port = options.seeds[0]
-    if options.tls_ca or not port:  # a Unix socket has none
-        return {}
-    with suppress(ConfigError):
-        settings = load(_HERE, os.environ, base_port=base_port, needs_secrets=False)
-        if has_tls_at(settings, host, port):
-            return client_tls(settings, trusted(settings, _HERE), _can_read)
-        return {}
-    has_ca = os.path.exists(CA_FOR_CLIENTS) and (options.tls or not is_loopback(host))
-    return {"tls": True, "tls_ca": CA_FOR_CLIENTS} if has_ca else {}
+def _trusting(options: Options, trust: Trust | None) -> Options:
+    return options if trust is None else evolve(options, **trust.for_client)
 
 
 def ignored_in(options: Options) -> str:
     """What a URL asks for in vain, or ""."""
     return f"a URL names database {options.db}, but all databases are copied" if options.db else ""
-
-
-def _can_read(path: str) -> bool:
-    return os.access(path, os.R_OK)
 
 
 def _options(text: str, port: int) -> Options:
@@ -94,6 +78,5 @@ def _with_password(options: Options, variable: str) -> Options:
 def _of_configuration(path: Path, base_port: int | None) -> Options:
     settings = load(path, os.environ, base_port=base_port)
     ports = client_ports(settings)
-    tls = client_tls(settings, trusted(settings, path), _can_read) if ports.has_tls else {}
-    options = Options(seeds=ports.addresses, **tls)
+    options = _trusting(Options(seeds=ports.addresses), trust_of(settings, path) if ports.has_tls else None)
     return evolve(options, password=password_in(path, os.environ) or "")
