@@ -6,8 +6,12 @@ import time
 from collections.abc import Iterator
 from importlib import import_module
 from math import inf
+from typing import Any
 
 import pytest
+
+from trio_dynomite.client.sync import Dynomite
+from trio_dynomite.client.testing import FakeCluster
 
 _LOOK_S = 0.005
 _STEP_MAX_S = 0.02
@@ -51,3 +55,18 @@ def clock() -> Iterator[Clock]:
         yield clock
     clock.is_over.set()
     thread.join()
+
+
+@pytest.fixture
+def cluster() -> Iterator[FakeCluster]:
+    """A module whose tests leave no faults behind can have one for all of them instead."""
+    with FakeCluster() as cluster:
+        yield cluster
+
+
+@pytest.fixture
+def db(cluster: FakeCluster) -> Iterator[Any]:
+    """A client of the emptied cluster."""
+    with Dynomite.from_url(cluster.url, level="DC_QUORUM", timeout=60) as db:
+        db.flushall()
+        yield db

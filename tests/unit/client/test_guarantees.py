@@ -33,13 +33,6 @@ def cluster() -> Iterator[FakeCluster]:
 
 
 @pytest.fixture
-def db(cluster: FakeCluster) -> Iterator[Any]:
-    with Dynomite.from_url(cluster.url, level="DC_QUORUM", timeout=60) as db:
-        db.flushall()
-        yield db
-
-
-@pytest.fixture
 def limited(db: Any) -> dict[str, Any]:
     """The login of a user who may neither change a connection nor use channels."""
     rights = ["+@read", "+@write", "+@scripting", "+@pubsub", "+exec", "+info", "+cluster|slots"]

@@ -1,6 +1,6 @@
 """A pipeline keeps the order that a connection would, and commands on several keys stay whole."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from contextlib import suppress
 from itertools import count
 from typing import Any
@@ -15,18 +15,6 @@ from trio_dynomite.client.testing import FakeCluster
 pytestmark = pytest.mark.slow
 
 PUSH = "return redis.call('LPUSH', KEYS[1], 17)"
-
-
-@pytest.fixture
-def cluster() -> Iterator[FakeCluster]:
-    with FakeCluster() as cluster:
-        yield cluster
-
-
-@pytest.fixture
-def db(cluster: FakeCluster) -> Iterator[Any]:
-    with Dynomite.from_url(cluster.url, level="DC_QUORUM", timeout=60) as db:
-        yield db
 
 
 def key_of(cluster: FakeCluster, db: Any, node: str) -> str:

@@ -20,8 +20,22 @@ _OF_CHAOS = "FT.CREATE chaos PREFIX 1 {chaos SCHEMA a TAG b NUMERIC c TEXT d NUM
 """Nobody searches it. Its keys expire, change their types, and are written in all datacenters."""
 
 
+@define(eq=False, slots=False)
+class _Searching(Storm):
+    """The clients of both kinds of storms."""
+
+    _searchers: list[Searcher] = field(factory=list)
+
+    def _begin(self) -> None:
+        self._searchers = _start_clients(self.workload)
+
+    def _calm(self) -> None:
+        super()._calm()
+        _search_again(self._searchers)
+
+
 @define(eq=False)
-class SearchStorm(Storm):
+class SearchStorm(_Searching):
     """Clients search hashes and JSON documents while others change them.
 
     In every other storm the nodes have RocksDB."""
@@ -29,27 +43,18 @@ class SearchStorm(Storm):
     kind: ClassVar[str] = "search"
     layouts: ClassVar[tuple[Callable[[], Settings], ...]] = (*LAYOUTS, lambda: layout([2, 2, 2]))
     few: ClassVar[tuple[Callable[[], Settings], ...]] = (LAYOUTS[0], LAYOUTS[2], LAYOUTS[3])
-    _searchers: list[Searcher] = field(factory=list)
 
     def _start(self) -> None:
         if self.seed % 2:
             self.simulation.give_slow_disks()
         super()._start()
 
-    def _begin(self) -> None:
-        self._searchers = _start_clients(self.workload)
-
-    def _calm(self) -> None:
-        super()._calm()
-        _search_again(self._searchers)
-
 
 @define(eq=False)
-class MovingSearchStorm(MovingStorm):
+class MovingSearchStorm(_Searching, MovingStorm):
     """The same while nodes join, leave and replace each other."""
 
     kind: ClassVar[str] = "search-moves"
-    _searchers: list[Searcher] = field(factory=list)
 
     def _start(self) -> None:
         for node in self.simulation.nodes.values():
@@ -57,13 +62,6 @@ class MovingSearchStorm(MovingStorm):
         if self.seed % 4 == 1:
             self.simulation.give_slow_disks()
         super()._start()
-
-    def _begin(self) -> None:
-        self._searchers = _start_clients(self.workload)
-
-    def _calm(self) -> None:
-        super()._calm()
-        _search_again(self._searchers)
 
 
 def _start_clients(workload: Workload) -> list[Searcher]:
