@@ -12,12 +12,15 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
+from trio_dynomite.coordinator.locks.commit_log import effects_in
 from trio_dynomite.coordinator.replication.rollback import replace_records
+from trio_dynomite.data.databases import commit_log_of
 from trio_dynomite.data.record import COUNTS, Record, newest
 from trio_dynomite.data.stamp import is_partial
 from trio_dynomite.protocol.frames import PAGE_BYTES
 from trio_dynomite.protocol.messages import Records
 from trio_dynomite.storage.contract import SLOTS
+from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.sizes import weight_of_any
 
 if TYPE_CHECKING:
@@ -80,6 +83,17 @@ class Demotion:
     def is_busy(self) -> bool:
         """Whether this node has yet to replace records, or to store them."""
         return self._round is not None
+
+    @property
+    def is_in_commit_log(self) -> bool:
+        """Whether writes that do not count wait there. They would be applied if the home moved back."""
+        store, keyspace = self.roster.store, self.roster.keyspace
+        if (name := commit_log_of(self.routing.here)) not in store.hidden.records:
+            return False
+        if not store.when_here([name], lambda: None):
+            return True
+        effects = effects_in(StoreKeyspace.list_at(keyspace, name))
+        return any([self.is_suspect(effect[2]) for _, effect in effects])
 
     def tick(self) -> None:
         """Go on."""

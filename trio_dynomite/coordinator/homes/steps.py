@@ -73,7 +73,9 @@ class HomeSteps:
                 return self._close()
             case HomeStep.READ:
                 return self._read_former_homes()
-        return "replaces its records by those of the new home" if self.demotion.is_busy else ""
+        if self.demotion.is_busy:
+            return "replaces its records by those of the new home"
+        return "has writes of the former home in its commit log" if self.demotion.is_in_commit_log else ""
 
     def _close(self) -> str:
         self.routing.is_closed, is_moving = True, self.routing.homing.is_moving
