@@ -92,21 +92,10 @@ def test_added_nodes_make_no_quorum_with_a_replica_that_has_missed_writes() -> N
     """)
 
 
-@pytest.mark.sampled
-@pytest.mark.parametrize("own_keys", [0, 200])
-def test_tombstone_collection_by_an_added_node_that_starts_first_deletes_no_older_keys(own_keys: int) -> None:
-    settings = {"repair.interval": 2.0, "repair.tombstone_grace": 0.5}
-    story = check("wait 2; kill; edit a1 a2; start a2; wait 4; end", nodes="a1", settings=settings)
-    cluster = story.stage.cluster
-    cluster.connect("a2", "DC_ONE").send(*[f"SET {{a}}own:{number} v" for number in range(own_keys)])
-    beside = [f"{{{key}}}" if "{" not in key else f"{key}beside" for key in sorted(cluster.stored_keys("a1"))]
-    for key in beside:
-        if cluster.replicas("a2", key) == ["a2"]:
-            cluster.ask("a2", f"SET {key} v", f"DEL {key}", level="DC_ONE")
-    cluster.wait(5)
-    assert cluster.info("a2")["tombstones_collected"] != "0"
-
-    story.then("start a1; wait 12; expect-ready a1")
+def test_an_added_node_that_starts_first_waits_for_the_older_one() -> None:
+    check(
+        "kill; edit a1 a2; start a2; wait 6; expect-waiting a2 a1; start a1; expect-ready a1 a2", nodes="a1"
+    )
 
 
 @pytest.mark.sampled

@@ -160,9 +160,12 @@ def test_the_only_replica_of_a_part_takes_no_old_copies_when_it_restarts_empty()
     assert cluster.ask("a1", f"DEL {LOW[0]}", level="DC_ONE") == 1
     cluster.kill("a1")
     cluster.wipe("a1")
+    cluster.start("a1")
+    cluster.wait(4)
 
-    restart(cluster, "a1")
+    cluster.admin("a2", "/api/accept-loss")
 
+    cluster.wait_settled()
     assert_only_deleted(cluster, *LOW)
 
 

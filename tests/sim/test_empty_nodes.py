@@ -2,9 +2,8 @@
 
 import pytest
 
-from trio_dynomite.testing.stories.checker import Outcome, check
+from trio_dynomite.testing.stories.checker import check
 
-SILENT = "their replicas do not answer"
 LONG_S = 5
 """Longer than `timeouts.warm_up`."""
 
@@ -38,7 +37,7 @@ def test_empty_node_serves_once_one_peer_with_all_keys_has_answered() -> None:
 @pytest.mark.thorough
 def test_an_empty_node_waits_for_the_replicas_of_its_own_ranges() -> None:
     check(
-        f"pause b1 c1; restart a1; wait 6; expect-waiting a1 {SILENT} (b1, c1); resume; expect-ready a1; end",
+        "pause b1 c1; restart a1; wait 6; expect-waiting a1 b1, c1 must answer; resume; expect-ready a1; end",
         nodes="a1 a2 b1 b2 c1 c2",
         storage="memory",
     )
@@ -50,7 +49,7 @@ def test_two_empty_nodes_wait_for_the_replica_that_hangs(end: str, keys: str, do
     check(
         f"""
         pause a1; set timeouts.down_after {down_after_s} b1 c1; restart b1 c1; wait 6
-        expect-waiting b1 {SILENT} (a1); {end}; wait 0.5; expect-keys b1 {keys} DC_QUORUM; end
+        expect-waiting b1 a1 must answer; {end}; wait 0.5; expect-keys b1 {keys} DC_QUORUM; end
         """,
         storage="memory",
     )
@@ -79,74 +78,24 @@ def test_a_node_that_all_peers_refuse_does_not_serve(storage: str) -> None:
     assert "you are of cluster 'typo'" in said[0]
 
 
-def test_empty_node_with_a_disk_waits_for_warm_up_if_peers_refuse_connections() -> None:
-    """After `timeouts.warm_up`, it is the first node of a new cluster."""
-    check(
-        f"start a1; wait 1; expect-waiting a1; wait {LONG_S}; expect-info a1 state NORMAL; end", is_cold=True
-    )
-
-
 @pytest.mark.parametrize("gap_s", [0, 4])
-def test_a_new_cluster_has_a_quorum_without_a_silent_node(gap_s: float) -> None:
+def test_a_new_cache_has_a_quorum_without_a_silent_node(gap_s: float) -> None:
     steps = f"isolate a1; start b1; wait {gap_s}; start c1; wait {LONG_S}; write b1; write c1; end"
     check(steps, storage="memory", is_cold=True)
-
-
-@pytest.mark.parametrize("gap_s", [0.5, 4.0])
-def test_the_nodes_of_a_cold_start_serve_without_a_break(gap_s: float) -> None:
-    steps = f"start a1; wait {gap_s}; start b1; wait {gap_s}; start c1; wait {gap_s + 5}; read a1; end"
-
-    assert not check(steps, is_cold=True).stage.cluster.logged("data.began_early")
-
-
-@pytest.mark.parametrize("first_keys", [0, 3])
-def test_an_older_node_with_fewer_keys_does_not_interrupt_the_others(first_keys: int) -> None:
-    story = check("start a1; wait 4; end", is_cold=True)
-    cluster = story.stage.cluster
-    for key in range(first_keys):
-        assert cluster.ask("a1", f"SET {key} v", level="DC_ONE") == "OK"
-
-    story.then("kill; start b1 c1; wait 4; write b1 constant; wait 0.2; start a1; expect-keys a1 all")
-
-    assert not cluster.logged("data.began_early")
-
-
-def wiped_and_alone() -> Outcome:
-    """a1 serves alone, and has one key. The others are stopped, and have all other keys."""
-    story = check("wait 2; kill; wipe a1; start a1; wait 4; end")
-    assert story.stage.cluster.ask("a1", "SET alone v", level="DC_ONE") == "OK"
-    return story
-
-
-def test_a_node_that_has_begun_empty_keeps_its_own_writes_when_it_copies() -> None:
-    story = wiped_and_alone().then("start b1 c1; wait 0.03; expect-ready a1; wait 1")
-
-    assert story.stage.cluster.ask("c1", "GET alone", level="DC_ONE") == "v"
-
-
-def test_a_drained_node_that_has_begun_empty_gives_its_writes_and_copies_when_it_resumes() -> None:
-    story = wiped_and_alone()
-    cluster = story.stage.cluster
-    assert cluster.admin("a1", "/api/state", state="STANDBY") == {"state": "STANDBY"}
-
-    story.then("start b1 c1; wait 5")
-
-    assert cluster.ask("b1", "GET alone", level="DC_ONE") == "v"
-    cluster.admin("a1", "/api/state", state="NORMAL")
-    story.then("expect-ready a1")
 
 
 @pytest.mark.sampled
 @pytest.mark.parametrize("restart", ["", "restart a1; wait 5"])
 def test_an_empty_node_waits_for_a_replica_that_has_crashed_before_it_was_read(restart: str) -> None:
-    story = wiped_and_alone().then("start b1")
+    story = check("kill; wipe a1; start a1; wait 4; end").then("start b1")
     cluster = story.stage.cluster
     end_s = cluster.now_s + 1
-    while not cluster.why_not_ready("a1"):
-        assert cluster.now_s < end_s, "it goes on serving"
+    met = len(cluster.logged("peer.up", "a1"))
+    while len(cluster.logged("peer.up", "a1")) == met:
+        assert cluster.now_s < end_s
         cluster.wait(0.0001)
 
-    story.then(f"kill b1; wait 5; {restart}; expect-waiting a1 {SILENT} (b1, c1); start c1; expect-ready a1")
+    story.then(f"kill b1; wait 5; {restart}; expect-waiting a1 b1, c1; start b1 c1; expect-ready a1")
 
 
 @pytest.mark.thorough
@@ -156,31 +105,18 @@ def test_a_wiped_node_waits_for_its_replica_once_a_node_of_another_range_remembe
 ) -> None:
     check(
         f"""
-        kill; wipe a1; start {first}; wait 5; start {second}; wait 5; expect-waiting a1 {SILENT} (b1)
+        kill; wipe a1; start {first}; wait 5; start {second}; wait 5; expect-waiting a1 b1 must answer
         kill a2; restart a1; wait 5; expect-waiting a1; start; expect-ready a1; end
         """,
         nodes="a1 a2 b1 b2",
     )
 
 
-def test_a_wiped_node_that_is_its_own_only_seed_copies_when_its_cluster_calls() -> None:
-    story = check("kill; wipe a1; start a1; wait 4; expect-info a1 state NORMAL; end", seeds="a1")
-    cluster = story.stage.cluster
-    met = len(cluster.logged("peer.up", "a1"))
-
-    cluster.start("b1 c1")
-    while len(cluster.logged("peer.up", "a1")) == met:
-        assert cluster.now_s < 30
-        cluster.wait(0.001)
-
-    story.then("expect-waiting a1; expect-ready a1")
-
-
 @pytest.mark.thorough
 def test_two_nodes_with_emptied_servers_wait_for_the_third_also_after_a_restart() -> None:
     check(
-        f"""
-        wait 2; kill; lose a1 b1; start a1 b1; wait 1; restart a1 b1; wait 5; expect-waiting a1 {SILENT} (c1)
+        """
+        wait 2; kill; lose a1 b1; start a1 b1; wait 1; restart a1 b1; wait 5; expect-waiting a1 c1 must answer
         start c1; wait 3; read a1; end
         """,
         storage="redis",
@@ -189,7 +125,7 @@ def test_two_nodes_with_emptied_servers_wait_for_the_third_also_after_a_restart(
 
 def test_a_node_notices_an_emptied_server_within_its_first_second() -> None:
     check(
-        f"write; kill; lose b1; wipe c1; start b1 c1; wait 5; expect-waiting b1 {SILENT} (a1)",
+        "write; kill; lose b1; wipe c1; start b1 c1; wait 5; expect-waiting b1 a1 must answer",
         storage="redis",
     )
 
@@ -212,7 +148,7 @@ def test_two_nodes_with_damaged_snapshots_wait_for_the_third_and_rejoin_its_clus
     cluster_id = story.stage.cluster.info("c1")["cluster_id"]
 
     story.then(f"""
-        stop c1; kill; lose a1 b1; start a1 b1; wait 5; expect-waiting a1 {SILENT} (c1)
+        stop c1; kill; lose a1 b1; start a1 b1; wait 5; expect-waiting a1 c1 must answer
         start c1; expect-ready a1 b1; expect-info a1 cluster_id {cluster_id}
     """)
 
@@ -225,7 +161,7 @@ def test_two_nodes_with_damaged_snapshots_wait_for_the_third_and_rejoin_its_clus
 def test_a_node_with_a_damaged_snapshot_waits_for_stopped_replicas(way: str, keys: str) -> None:
     check(
         f"""
-        stop; lose a1; start a1; wait 5; expect-waiting a1 {SILENT} (b1, c1)
+        stop; lose a1; start a1; wait 5; expect-waiting a1 b1, c1 must answer
         {way}; expect-keys a1 {keys}; end
         """,
         storage="snapshots",

@@ -119,7 +119,7 @@ def test_a_copy_under_another_cluster_name_knows_no_members():
     )
 
 
-@pytest.mark.parametrize("way", ["it starts", "the loss is accepted", "all are damaged"])
+@pytest.mark.parametrize("way", ["it starts", "the loss is accepted"])
 def test_nodes_with_damaged_snapshots_wait_for_a_stopped_seed(way):
     cluster = SimCluster.started(seeds="a1 b1 c1", storage="disk", settings=COLLECTING)
     fill(cluster, "a1")
@@ -132,17 +132,12 @@ def test_nodes_with_damaged_snapshots_wait_for_a_stopped_seed(way):
 
     start_damaged("a1 b1")
     cluster.wait(8)
-    assert "seeds that may have them do not answer (c1:" in cluster.why_not_ready("a1")
+    assert "no answer has come from c1:" in cluster.why_not_ready("a1")
 
     if way == "it starts":
         cluster.start("c1")
-    elif way == "the loss is accepted":
-        cluster.kill("a1")
-        cluster.configure({"storage.accept_loss": True}, on="a1")
-        cluster.start("a1")
-        cluster.wait(4)
     else:
-        start_damaged("c1")
+        cluster.admin("a1", "/api/accept-loss")
 
     assert values(cluster, "a1") == {"paid" if way == "it starts" else None}
 
@@ -180,7 +175,7 @@ def test_a_node_whose_server_was_emptied_brings_no_members_into_another_cluster(
 def test_running_nodes_remember_the_members_when_their_servers_are_emptied():
     check(
         """
-        wait 3; kill c1; lose a1 b1; wait 8; expect-waiting a1 their replicas do not answer (c1)
+        wait 3; kill c1; lose a1 b1; wait 8; expect-waiting a1 c1 must answer
         start c1; expect-ready a1 c1
         """,
         seeds="a1 b1",

@@ -29,9 +29,20 @@ def start(cluster, nodes, then_s):
 
 
 def on_disks(seeds="a1 b1 c1", nodes="a1 b1 c1"):
-    """A cluster that has its id, unless one of its seeds is missing."""
+    """A cluster that has its id."""
     cluster = SimCluster.started(nodes, seeds=seeds, storage="disk")
     cluster.wait(5)
+    return cluster
+
+
+def without_id():
+    """A cluster whose operator has given up a seed that never ran. Those of earlier releases are alike."""
+    cluster = SimCluster(seeds="a1 b1 c1 d1", storage="disk")
+    start(cluster, "", 4)
+    cluster.admin("a1", "/api/accept-loss")
+    cluster.wait_settled()
+    cluster.wait(1)
+    assert ids(cluster) == {0}
     return cluster
 
 
@@ -172,7 +183,7 @@ def test_a_cluster_without_an_id_takes_no_caller_that_expects_another_node(seeds
 @pytest.mark.thorough
 @pytest.mark.parametrize("seeds", ["e1 f1 g1", "e1 f1"])
 def test_a_caller_without_an_id_joins_no_cluster_at_the_address_of_a_stopped_node(seeds):
-    cluster = on_disks(seeds="a1 b1 c1 d1")
+    cluster = without_id()
     cluster.add("e1 f1", storage="memory", settings={"cluster.seeds": seeds})
     start(cluster, "e1 f1", 8)
     assert ids(cluster, "a1 b1 c1") == {0}
@@ -221,8 +232,7 @@ def test_a_new_cluster_with_other_names_stays_apart_at_two_former_addresses():
 
 
 def test_the_gossip_of_two_clusters_without_ids_stays_apart():
-    cluster = on_disks("a1 b1 c1 d1")
-    assert ids(cluster) == {0}
+    cluster = without_id()
     cluster.kill("b1")
 
     start_other_cluster(cluster, {"a1": "b1", "b1": "new"}, "b1 new missing", 6)
@@ -406,8 +416,7 @@ def test_a_new_cluster_at_the_former_address_of_a_seed_ends_no_node():
 @pytest.mark.sampled
 @pytest.mark.parametrize("host", ["b1", "d1"], ids=["a member", "a seed"])
 def test_name_clash_with_another_cluster_stops_no_node_of_a_cluster_without_an_id(host):
-    cluster = on_disks("a1 b1 c1 d1")
-    assert ids(cluster) == {0}
+    cluster = without_id()
     cluster.kill()
     cluster.move("c1", "moved")
     start_other_cluster(cluster, {"a1": "new", "b1": host, "c1": "newer"}, "new newer", 5)

@@ -149,6 +149,5 @@ def test_a_wiped_node_that_has_met_no_replica_does_not_forget_one_with_a_disk() 
     cluster.start("a1")
     cluster.wait(8)
 
-    reply = cluster.ask("a1", "CLUSTER FORGET b1")
-
-    assert reply.startswith("ERR b1 may have data, and this node has started empty")
+    assert "error" in cluster.admin("a1", "/api/forget", node="b1", within_s=10)
+    assert members(cluster) == ["a1", "b1"]

@@ -2,11 +2,10 @@
 
 import pytest
 
-from trio_dynomite.testing.sim_cluster import SimCluster
 from trio_dynomite.testing.stories.checker import Outcome, check
 
 SEEDS = "a1 b1 c1"
-SILENT = "their replicas do not answer"
+SILENT = "must answer"
 
 
 def with_disks(racks: str, steps: str, **setup: object) -> Outcome:
@@ -45,7 +44,7 @@ def test_listed_nodes_in_memory_wait_for_the_only_disk_until_the_loss_is_accepte
     with_disks(
         "c",
         f"""
-        kill; {edit}; {starts}; expect-waiting a1 {SILENT} (c1)
+        kill; {edit}; {starts}; expect-waiting a1 c1 {SILENT}
         accept-loss a1; wait 6; expect-keys b1 none DC_QUORUM
         """,
     )
@@ -87,7 +86,7 @@ def test_nodes_wait_for_the_previous_replica_with_a_disk_and_not_the_one_in_memo
     edited: str, gap_s: float
 ) -> None:
     steps = (
-        f"kill; edit {edited}; start b2; wait {gap_s}; start a1; wait 8; expect-waiting a1 (b1); try-read b2"
+        f"kill; edit {edited}; start b2; wait {gap_s}; start a1; wait 8; expect-waiting a1 b1; try-read b2"
     )
     with_disks("b", steps, nodes="a1 b1 b2")
 
@@ -99,7 +98,7 @@ def test_a_node_that_gets_a_disk_in_a_full_stop_still_waits_for_the_others(resta
         "c",
         f"""
         kill; change-storage a1 disk in-place; change-storage b1 disk in-place
-        start a1 b1; wait 6; {restart}; expect-waiting a1 {SILENT} (c1)
+        start a1 b1; wait 6; {restart}; expect-waiting a1 c1 {SILENT}
         """,
         seeds=SEEDS,
     )
@@ -126,27 +125,21 @@ def test_nodes_in_memory_that_have_copied_their_previous_ranges_again_are_a_sour
 @pytest.mark.parametrize("change", ["", "change-storage a1 disk in-place; change-storage a2 disk in-place"])
 def test_a_node_that_has_lost_its_range_waits_for_the_deleted_replica_after_restarts(change: str) -> None:
     restarts = "; ".join(
-        f"restart {name}; wait 5; expect-waiting a1 (b1); try-read" for name in ("b2", "a1", "a2", "b2")
+        f"restart {name}; wait 5; expect-waiting a1 b1; try-read" for name in ("b2", "a1", "a2", "b2")
     )
     with_disks("b", f"kill; edit a2 a1 b2; {change}; start; wait 6; {restarts}", nodes="a1 a2 b1 b2")
 
 
 @pytest.mark.sampled
 @pytest.mark.parametrize("restart", ["", "restart c2; wait 5"])
-def test_a_node_that_has_begun_empty_stops_serving_when_it_meets_older_nodes(restart: str) -> None:
-    story = with_disks(
+def test_an_added_disk_that_starts_first_does_not_stand_in_for_the_only_one(restart: str) -> None:
+    with_disks(
         "c",
         f"""
-        kill; edit a1 b1 c1 c2; start c2; wait 4; {restart}; expect-info c2 state NORMAL
-        start a1 b1; wait 5; {waiting("a1 b1 c2", "c1")}
+        kill; edit a1 b1 c1 c2; start c2; wait 4; {restart}; expect-waiting c2
+        start a1 b1; wait 5; {waiting("a1 b1 c2", "c1")}; start c1; expect-ready c2
         """,
     )
-
-    cluster = story.stage.cluster
-
-    assert not [key for key in "abcdefgh" if "c2" in cluster.replicas("c2", key)]
-    assert not cluster.accepts_clients("c2")
-    story.then("start c1; expect-ready c2")
 
 
 def test_a_node_does_not_say_that_it_waits_for_a_replica_that_it_copies_from() -> None:
@@ -163,39 +156,11 @@ def test_a_node_does_not_say_that_it_waits_for_a_replica_that_it_copies_from() -
     assert not [reason for reason in reasons if "c1" in reason]
 
 
-def test_a_node_in_memory_does_not_wait_for_disks_that_have_never_run() -> None:
-    story = check("start b1; wait 4; kill; start a1; wait 4; end", racks={"b": "memory"}, is_cold=True)
-    cluster = story.stage.cluster
-    assert cluster.ask("a1", "SET key v", level="DC_ONE") == "OK"
-
-    story.then("start b1; expect-keys b1 none")
-
-    assert cluster.ask("b1", "GET key", level="DC_ONE") == "v"
-
-
-def test_a_later_node_that_has_lost_its_data_does_not_interrupt_a_cluster_without_an_id() -> None:
-    cluster = SimCluster("a1 b1 c1 d1", storage="disk", seeds="a1 b1 c1 e1")
-    cluster.wipe("d1", storage="memory")
-    cluster.start("a1 b1 c1")
-    cluster.wait(6)
-    cluster.kill("c1")
-    cluster.start("d1")
-    cluster.wait(6)
-    cluster.kill()
-
-    cluster.start("c1 d1")
-    cluster.wait(6)
-
-    assert not cluster.why_not_ready("c1")
-    assert not cluster.info("c1")["cluster_id"].strip("0")
-    assert not cluster.logged("data.began_early")
-
-
 def test_listed_nodes_in_memory_learn_that_a_peer_has_got_a_disk() -> None:
     check(
         f"""
         kill c1; change-storage c1 disk; start c1; wait 3
-        kill; start a1 b1; wait 8; expect-waiting a1 {SILENT} (c1); end
+        kill; start a1 b1; wait 8; expect-waiting a1 c1 {SILENT}; end
         """,
         storage="memory",
     )

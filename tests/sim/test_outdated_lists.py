@@ -198,18 +198,6 @@ def test_quorum_dbsize_does_not_count_a_replica_that_has_lost_writes() -> None:
         assert cluster.ask(name, "DBSIZE").startswith("NOREPLICAS")
 
 
-def test_quorum_dbsize_fails_on_a_wiped_node_that_has_reached_no_seed() -> None:
-    cluster = filled(seeds="a1 b1 c1")
-    cluster.wait(4)
-    cluster.kill()
-    cluster.wipe("a1")
-
-    cluster.start("a1")
-    cluster.wait(6)
-
-    assert cluster.ask("a1", "DBSIZE").startswith("NOREPLICAS")
-
-
 def test_quorum_dbsize_works_on_a_replica_whose_peers_have_another_list() -> None:
     cluster = filled()
     cluster.wait(2)

@@ -105,7 +105,7 @@ def test_a_wiped_previous_owner_is_no_source() -> None:
     check(
         """
         kill; wipe a1; edit a2 a1 b1; start a2; wait 5; start a1; wait 5
-        expect-waiting a1 do not answer (b1); start b1; expect-ready a1 a2
+        expect-waiting a1 b1 must answer; start b1; expect-ready a1 a2
         """,
         nodes="a1 a2 b1",
     )

@@ -53,7 +53,7 @@ def test_a_wiped_replica_still_makes_no_quorum_after_a_restart_during_its_initia
 @pytest.mark.thorough
 @pytest.mark.parametrize("restart", ["", "stop b1; start b1; wait 5"])
 @pytest.mark.parametrize("loss", ["restore old b1", "wipe b1"])
-def test_a_peer_notices_an_old_copy_of_a_disk_although_its_node_began_alone(loss: str, restart: str) -> None:
+def test_a_peer_notices_an_old_copy_of_a_disk_that_has_started_first(loss: str, restart: str) -> None:
     """The copy is from an orderly stop, so nothing in it shows that there were later writes."""
     steps = f"""
         stop b1; backup old b1; start b1; expect-ready b1; wait 1; {C1_MISSES_WRITES}; stop
@@ -70,8 +70,11 @@ def test_a_replica_that_lost_writes_reads_a_drained_one() -> None:
 
 
 @pytest.mark.parametrize("gap_s", [0, 5])
-def test_a_majority_with_backups_does_not_wait_for_a_stopped_replica(gap_s: float) -> None:
-    check(f"backup last; kill; restore last b1 c1; start b1; wait {gap_s}; start c1; wait 5; read b1; end")
+def test_a_majority_with_backups_waits_for_a_stopped_replica(gap_s: float) -> None:
+    steps = f"backup old; write a1; kill; restore old b1 c1; start b1; wait {gap_s}; start c1; wait 5"
+    assert_no_quorum(steps, "b1 c1").then(
+        "expect-refused b1 a1 must answer; start a1; wait 2; read b1; settle"
+    )
 
 
 @pytest.mark.sampled

@@ -41,29 +41,11 @@ def only_seeds(cluster):
 # New clusters
 
 
-@pytest.mark.parametrize("remedy", ["a seed starts", "the seeds are deleted", "the loss is accepted"])
-def test_the_first_node_of_a_new_cluster_gets_its_quorum(remedy):
-    cluster = SimCluster("a1 b1", seeds="a1 b1 c1", storage="disk")
-    cluster.start("a1")
-    cluster.wait_settled()
-    assert cluster.ask("a1", "SET key v").startswith("NOREPLICAS")
-
-    if remedy == "a seed starts":
-        start(cluster, "b1", 5)
-    else:
-        cluster.kill("a1")
-        is_deleted = remedy == "the seeds are deleted"
-        cluster.configure({"cluster.seeds": "a1"} if is_deleted else {"storage.accept_loss": True})
-        start(cluster, "a1", 5)
-
-    assert cluster.ask("a1", "SET key v") == "OK"
-
-
 def test_a_seed_under_another_host_name_can_be_the_first_to_join():
     settings = {"nodes.b1.joins": True, "nodes.b1.announce_host": "b1.example"}
     cluster = SimCluster("a1 b1", seeds="a1 b1", storage="disk", settings=settings)
     start(cluster, "a1", 5)
-    assert "cluster.seeds" in cluster.ask("a1", "SET key v")
+    assert "no answer has come from b1:" in cluster.why_not_ready("a1")
 
     cluster.start("b1")
     cluster.wait_settled()
@@ -89,16 +71,14 @@ def test_an_empty_node_that_served_before_its_seeds_joins_their_rack(storage):
     assert not cluster.problems("a1")
 
 
-@pytest.mark.parametrize("other", ["a2", "b1"])
-def test_a_new_node_with_an_empty_list_begins_a_cluster_with_one_that_meets_it(other):
-    cluster = SimCluster(f"a1 {other}", seeds="a1", storage="disk", settings={f"nodes.{other}.tokens": (31,)})
+def test_new_nodes_create_no_cluster_while_one_has_an_empty_list():
+    cluster = SimCluster("a1 b1", seeds="a1", storage="disk")
     cluster.lose_seeds("a1")
-    start(cluster, "a1", 5)
-    assert "cluster.seeds" in cluster.ask("a1", "GET key")
 
-    start(cluster, other, 10)
+    start(cluster, "", 8)
 
-    assert cluster.ask("a1", "SET key paid") == "OK"
+    assert "the list of seeds" in cluster.why_not_ready("a1")
+    assert not any(map(cluster.accepts_clients, cluster.nodes))
 
 
 # Backups

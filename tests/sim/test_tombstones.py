@@ -123,10 +123,13 @@ def test_an_empty_node_that_has_copied_a_backup_brings_no_deleted_key_back() -> 
     """c1 ends its initial sync before it reads a1, which alone knows of the collection."""
     steps = """
         write a1; settle; backup old b1; delete a1; wait 4; settle
-        unplug a1 b1 c1; restore old b1; wipe c1; start c1; start b1; wait 4
+        unplug a1 b1 c1; restore old b1; wipe c1; start c1; start b1; wait 4; start a1; wait 4; end
     """
+    story = check(steps, storage="disk", seeds="a1 b1 c1", settings=COLLECTING)
 
-    check(steps, storage="disk", seeds="a1 b1 c1", settings=COLLECTING, has_limits=True)
+    story.stage.cluster.admin("a1", "/api/accept-loss")
+
+    story.then("settle")
 
 
 def with_seeds(nodes: str = "a1 b1 c1", seeds: str = "a1 b1 c1") -> SimCluster:
