@@ -131,7 +131,7 @@ class Creation:
     @property
     def obstacle(self) -> str:
         """Why an empty node that has met no cluster does not create one, and how to go on; else ""."""
-        if not self._is_empty:
+        if not self._is_empty or any(map(self.members.admission.is_unknown_to, self.roster.peers.values())):
             return ""
         waits, forbids = self.why_wait, self._why_not_by_itself()
         if self.is_cache:
@@ -191,8 +191,10 @@ class Creation:
 
     def _decide(self, answers: dict[str, Any], *, is_command: bool) -> str:
         own = answers[self.identity.name] = self._founder()
-        if reason := _why_not_agreed(answers, own) or _why_not_all(answers, self.roster.running()):
+        if reason := _why_not_agreed(answers, own):
             return reason
+        if answers.keys() != self.roster.running().keys():
+            return "nodes have come or gone meanwhile"
         if with_data := sorted([name for name, one in answers.items() if not one.is_empty]):
             if not (self.identity.founders or self._absent() or is_command):
                 self._found(frozenset([one.data for one in answers.values() if one.has_ring]))
@@ -220,10 +222,6 @@ def _why_not_agreed(answers: dict[str, Any], own: Founder) -> str:
         if one.members != own.members:
             return f"{name} knows other members: {', '.join(one.members)}"
     return ""
-
-
-def _why_not_all(answers: dict[str, Founder], running: dict[str, Any]) -> str:
-    return "" if answers.keys() == running.keys() else "nodes have come or gone meanwhile"
 
 
 def _why_not_new(answers: dict[str, Founder], own: Founder, *, is_command: bool) -> str:
