@@ -147,7 +147,11 @@ def test_nodes_with_damaged_snapshots_wait_for_a_stopped_seed(way):
 
 @pytest.mark.thorough
 def test_nodes_whose_servers_were_all_emptied_wait_for_no_seed_that_was_no_member():
-    cluster = on_servers(seeds="a1 b1 d1")
+    cluster = on_servers()
+    cluster.stop()
+    cluster.configure({"cluster.seeds": "a1 b1 d1"})
+    cluster.start()
+    cluster.wait_settled()
 
     cluster.lose_data("a1 b1 c1")
     cluster.wait(8)

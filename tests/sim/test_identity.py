@@ -115,7 +115,7 @@ def test_nodes_in_memory_that_founded_a_cluster_in_a_partition_rejoin(seeds):
     cluster.kill("a1 b1")
     cluster.wait(0.5)
     start(cluster, "a1 b1", 8)
-    assert len(ids(cluster) - {0}) == 2
+    assert len(ids(cluster)) == 2
 
     cluster.heal()
     cluster.wait(5)

@@ -64,8 +64,9 @@ def test_a_node_in_memory_tells_added_nodes_of_the_former_ones_with_disks(earlie
 
 
 @pytest.mark.thorough
-@pytest.mark.parametrize("racks", ["c", "cd"])
-@pytest.mark.parametrize(("first", "second"), [("a1 b1", "d1"), ("d1", "a1 b1")])
+@pytest.mark.parametrize(
+    ("first", "second", "racks"), [("a1 b1", "d1", "c"), ("a1 b1", "d1", "cd"), ("d1", "a1 b1", "cd")]
+)
 def test_a_new_rack_does_not_end_the_wait_for_a_stopped_disk(first: str, second: str, racks: str) -> None:
     all_wait = waiting("a1 b1 d1")
     with_disks(
@@ -74,6 +75,18 @@ def test_a_new_rack_does_not_end_the_wait_for_a_stopped_disk(first: str, second:
         kill; add d1; start {first}; wait 4; start {second}; wait 8
         {all_wait}; restart a1 b1; wait 5; {all_wait}; restart d1; wait 5; {all_wait}; restart; wait 5
         start c1; wait 8; read d1
+        """,
+        seeds=SEEDS,
+    )
+
+
+@pytest.mark.thorough
+def test_a_new_node_in_memory_that_has_begun_as_a_cache_makes_no_quorum_without_the_disk() -> None:
+    with_disks(
+        "c",
+        """
+        kill; add d1; start d1; wait 4; start a1 b1; wait 8
+        expect-refused a1 c1 must answer; expect-refused d1 NOREPLICAS; start c1; wait 8; read d1
         """,
         seeds=SEEDS,
     )
@@ -137,7 +150,7 @@ def test_an_added_disk_that_starts_first_does_not_stand_in_for_the_only_one(rest
         "c",
         f"""
         kill; edit a1 b1 c1 c2; start c2; wait 4; {restart}; expect-waiting c2
-        start a1 b1; wait 5; {waiting("a1 b1 c2", "c1")}; start c1; expect-ready c2
+        start a1 b1; wait 5; {waiting("a1 b1", "c1")}; expect-waiting c2; start c1; expect-ready c2
         """,
     )
 

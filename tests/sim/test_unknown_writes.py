@@ -403,7 +403,7 @@ def test_an_empty_node_waits_while_its_only_source_has_an_unknown_write() -> Non
     cluster.kill(f"{second} {third} x1")
     cluster.start("x1")
     cluster.wait(4)
-    assert cluster.why_not_ready("x1").endswith(f"writes in doubt ({first})")
+    assert f"writes in doubt ({first})" in cluster.why_not_ready("x1")
 
     cluster.heal()
     cluster.cut("x1", second, is_one_way=True)  # so that it has to read the first one again

@@ -80,6 +80,17 @@ def test_verdict_of_the_last_release_has_no_terms() -> None:
     assert message == calls.Verdict((7,), has_copied=False, has_data=True, is_unresolved=False, terms=None)
 
 
+def test_history_of_the_last_release_keeps_its_places_and_gives_no_disk_up() -> None:
+    released = [[0, 5], True, False, [], [], [], False, 4, 3, [], None, [[0, 9, 6]], 7, [], [], 2, 8, []]
+
+    old, new = (messages.Claim.read([1, 2, [], fields]).history for fields in (released, [*released, 9]))
+
+    assert old is not None
+    assert new is not None
+    assert (old.runs_ms, old.is_behind, old.heard_ms, old.gave_up_ms) == ((0, 5), True, 8, 0)
+    assert new.gave_up_ms == 9
+
+
 def test_unknown_last_fields_are_ignored() -> None:
     assert read_answer(Kind.GAP, [[b"k"], [], "more"]) == messages.Gap([b"k"])
     assert read_call(RunEntry(1, Level.DC_ONE, Level.DC_ONE, 2, -2, [b"ready", [7, "more"]])) == calls.Ready(
