@@ -602,15 +602,15 @@ class Quorums:
         waiter = _waiter(caller, announcer)
         if (others := self.executor.listed_in_turn.get(replica_set)) is not None:
             terms = [self.term_of(one) for one in (replica_set, *others)]
-            waiter = ReplyTo(partial(self._answer_after_list, terms, caller.write_level, waiter))
+            refusal = confirmation.failure(no_list(caller.write_level, "these keys"))
+            waiter = ReplyTo(partial(self._answer_after_list, terms, refusal, waiter))
         confirmation.begin(waiter, compared)
         return None
 
-    def _answer_after_list(self, terms: list[Term], level: Level, waiter: Waiter, reply: bytes) -> None:
+    def _answer_after_list(self, terms: list[Term], refusal: bytes, waiter: Waiter, reply: bytes) -> None:
         if is_failure(reply) or reply == UNDONE:
             waiter.done(reply)
         else:
-            refusal = nothing_done(no_list(level, "these keys"))
             self.confirm_list(terms, lambda is_valid: waiter.done(reply if is_valid else refusal))
 
     def term_of(self, replica_set: ReplicaSet) -> Term:
