@@ -88,6 +88,8 @@ class History(Fields):
     """Unused, too."""
     gave_up_ms: int = 0
     """The last of its runs in which an operator has given up the sender's former disk; 0 if none."""
+    is_other_disk: bool = False
+    """The sender's disk is not the member's yet, so it has acknowledged nothing in this run."""
 
 
 class Expectation(Fields):

@@ -170,6 +170,8 @@ class Store(Listing):
     """Whether writes should wait now (`when_writable`), since storage does not keep up."""
     _writers: list[Callable[[], None]] = field(factory=list, init=False)
     """What waits for the end of a congestion."""
+    keeps_every_write: bool = False
+    """Whether its own files have every confirmed write, also after a power failure."""
     gate: Gate | None = None
     """Holds replies until storage confirms the writes; None if that happens within the turn."""
     sync: Callable[[Callable[[str | None], None]], None] | None = None

@@ -109,6 +109,8 @@ class SimDisk:
     folders: dict[str, SimFolder] = field(factory=dict)
     is_gentle: bool = False
     """Whether a crash leaves the logs undamaged."""
+    is_synced: bool = field(default=True, kw_only=True)
+    """False if it only has snapshots."""
     space: Space = field(factory=Space)
     """Only a RocksDB (`SlowDisk`) can fill it."""
     _store: Store | None = None
@@ -128,7 +130,7 @@ class SimDisk:
             store.metadata.write = partial(self._write, store.metadata.write)
         else:
             store.metadata.uncommitted = partial(bytes, self._uncommitted)
-        store.start = Start()
+        store.start, store.keeps_every_write = Start(), self.is_synced
         if self._backup is not None:
             snapshot.load(io.BytesIO(self._backup).read, store, "")
             self._backup = None

@@ -59,9 +59,9 @@ class Machine:
         if self.storage.endswith("rocksdb"):
             from trio_dynomite.testing.slow_disk import SlowDisk  # it needs rocksdict
 
-            node.disk = SlowDisk(rng, node=node, timeline=timeline, is_synced=self.storage != "rocksdb")
+            node.disk = SlowDisk(rng, node=node, timeline=timeline, is_synced=self.storage in SYNCED)
         elif self.storage in ("snapshots", "disk"):
-            node.disk = SimDisk(rng)
+            node.disk = SimDisk(rng, is_synced=self.storage in SYNCED)
         elif self.storage != "memory":
             node.server = SimServer(timeline, rng)
         if self.storage == "snapshots" or node.server is not None:

@@ -34,7 +34,8 @@ class Histories:
     def own(self, caller: Peer | None, callee: str | None) -> History:
         """The history for a call to `callee`, or for the answer to a caller."""
         history = self.runs.history(caller.node if caller else None)
-        history.is_behind = self.roster.own.data.is_recovering
+        data = self.roster.own.data
+        history.is_behind, history.is_other_disk = data.is_recovering, data.is_other_disk
         if (peer := self.roster.peers.get(caller.name if caller else callee or "")) is not None:
             history.heard_ms = self.conflicts.heard_ms(peer.node.id)
         return history

@@ -6,6 +6,7 @@ Its disk is new or has gone back in time, so it may lack writes that it has ackn
    enough to read whole replicas that overlap every majority. With three racks, these are the other two.
 2. If too few are whole, the node waits for every disk that may have such a write (`losses.py`).
 3. It must know its replicas. A backup may be from before the cluster grew, which only its seeds show.
+   If most replicas were restored, any member may have their later writes.
 """
 
 from __future__ import annotations
@@ -69,7 +70,8 @@ class QuorumCheck:
         were_most = any([2 * len(doubtful.intersection(names)) > len(names) for names in groups])
         if is_accepted:
             roster.log("data.given_up", reason="it goes on with the data of the nodes that run")
-        self.runs.recovered(gives_disk_up=is_accepted and own.data.is_other_disk)
+        is_restored = roster.store.keeps_every_write and (were_most or is_accepted)  # no crash explains it
+        self.runs.recovered(gives_disk_up=is_restored or (is_accepted and own.data.is_other_disk))
         own.data = own.data.recovered(with_loss=were_most or is_accepted)
         self.keep()
 
@@ -87,6 +89,9 @@ class QuorumCheck:
             unsure = names.intersection([roster.node.name, *roster.peers]) - whole
             if roster.node.name in names and len(group) > 1 and 2 * len(unsure) > len(names):
                 doubtful |= unsure
+        if doubtful and roster.store.keeps_every_write and self.data_ring.may_predate_moves:
+            unconfirmed = self._unconfirmed()  # they may have got these slots since the backups
+            doubtful, read = doubtful | unconfirmed, read - unconfirmed
         return self.losses.why_wait(doubtful, lambda name: name not in read)
 
     def _is_whole(self, name: str, connected: Collection[str]) -> bool:
@@ -120,7 +125,11 @@ class QuorumCheck:
         roster = self.roster
         if not self.data_ring.may_predate_moves or roster.own.fitness.lacks_data or self.awaits_seeds:
             return
-        digest = roster.own.ring.digest
-        if all([peer.is_up and peer.reported.ring_digest == digest for peer in roster.peers.values()]):
+        if not self._unconfirmed():
             self.data_ring.note_all_agree()
             self.keep()
+
+    def _unconfirmed(self) -> set[str]:
+        """The peers that are away, or have another ring."""
+        digest, peers = self.roster.own.ring.digest, self.roster.peers.values()
+        return {peer.name for peer in peers if not (peer.is_up and peer.reported.ring_digest == digest)}

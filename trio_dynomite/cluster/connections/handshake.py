@@ -184,7 +184,8 @@ class Handshake:
     @property
     def news(self) -> object:
         """The parts of the claim that peers must learn without a new connection, when they change."""
-        return self.identity.founders, self.choices.home, self.histories.runs.gave_up_ms
+        disk = self.histories.runs.gave_up_ms, self.roster.own.data.is_other_disk
+        return self.identity.founders, self.choices.home, disk
 
     def hear_news(self, acceptor: Acceptor, claim: Claim) -> None:
         """Process a peer's new founders, default home and history."""

@@ -97,7 +97,8 @@ class Runs:
             met = self._met_ms.get(name, 0), self._lost_ms.pop(name, 0)
             if lost := [ms for ms in met if ms not in runs_ms and ms > min(runs_ms)]:
                 self._lost_ms[name] = max(lost)
-            self._met_ms[name] = runs_ms[-1]
+            if not history.is_other_disk:  # or the member's own disk would seem old when it is mounted again
+                self._met_ms[name] = runs_ms[-1]
         if history.gave_up_ms > self._given_up_ms.get(name, 0):
             self._given_up_ms[name] = history.gave_up_ms
         if history.is_behind or name in self._lost_ms:

@@ -107,7 +107,7 @@ class RocksStore(Store):
 
     def __attrs_post_init__(self) -> None:
         super().__attrs_post_init__()
-        self._syncs_in_turn = self.disk.tuning.durability == ALWAYS
+        self._syncs_in_turn = self.keeps_every_write = self.disk.tuning.durability == ALWAYS
         self._synced_sequence = self.disk.sequence
         if damage := self.disk.opened.log_damage:
             self.start = self.start.without(f"RocksDB's log is damaged ({damage})")

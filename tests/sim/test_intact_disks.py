@@ -1,0 +1,58 @@
+"""What random stories have found about disks that come back, and about older copies."""
+
+import pytest
+
+from trio_dynomite.testing.stories.checker import check
+
+
+@pytest.mark.parametrize("names", ["b1 c1", "a1 b1 c1"])
+def test_volumes_that_are_mounted_again_need_no_operator(names):
+    check(f"write; stop; unmount {names}; start; wait 4; stop {names}; mount; start; wait 4; read a1")
+
+
+def test_volume_that_is_mounted_again_heals_a_wiped_replica():
+    check("write; stop b1 c1; wipe b1; unmount c1; start; wait 4; stop c1; mount; start; wait 4; read b1")
+
+
+def test_volume_is_an_older_copy_once_its_node_has_gone_on_without_it():
+    check("""
+        stop c1; unmount c1; start c1; wait 2; stop b1; wait 1.5; write a1
+        stop a1 c1; mount c1; start b1 c1; wait 4; expect-refused b1
+    """)
+
+
+@pytest.mark.parametrize("storage", ["disk", "synced-rocksdb"])
+def test_backup_with_writes_that_a_restore_of_all_nodes_has_given_up_is_refused(storage):
+    steps = """
+        backup old; write; settle; backup new; stop; restore old; allow-loss; settle
+        write; stop c1; restore new c1; start c1; wait 2; end
+    """
+
+    story = check(steps, storage=storage, has_defaults=True, has_limits=True)
+
+    assert "a restore of most replicas" in story.stage.cluster.why_not_ready("c1")
+    story.then("settle")
+
+
+def test_all_nodes_together_can_go_back_to_such_a_backup():
+    check(
+        "backup old; write; settle; backup new; stop; restore old; settle; stop; restore new", has_limits=True
+    )
+
+
+def test_replicas_that_are_restored_wait_for_the_nodes_that_have_got_their_slots_since():
+    steps = """
+        backup old; edit a1 a2 b1 b2 c1 c2; settle; write; stop; restore old
+        start a1 b1 c1; wait 5; expect-refused a1; expect-waiting a1 a2, b2, c2 must answer
+    """
+
+    check(steps, has_limits=True, has_defaults=True)
+
+
+def test_script_that_lists_keys_runs_again_if_its_primary_changes():
+    steps = """
+        try-write b1; delete-beside b1; wait 0.3; load 0.05; cut a1 c1; wait 3; load inf; settle
+        isolate a1; try-write a1; heal
+    """
+
+    check(steps, seeds="a1 b1 c1", seed=103, has_core=False, has_limits=True, has_defaults=True)
