@@ -67,8 +67,9 @@ class Invariants:
                 data.missing == data_ring.missing_slots(own.ring),
                 "replica_state.py: what the stored data lacks is missing",
             )
+        has_lacked = data.missing or self._data.missing
         self._require(
-            data.recovery.value >= self._data.recovery.value or (data.is_recovering and self._data.missing),
+            data.recovery.value >= self._data.recovery.value or (data.is_recovering and has_lacked),
             "replica_state.py: a run recovers once, unless it gets ranges that it has lacked",
         )
         if data.is_recovering and self.coordinator.roster.has_served:

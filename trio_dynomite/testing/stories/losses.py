@@ -66,10 +66,8 @@ class Losses:
     unmounted: dict[str, Volume] = field(factory=dict)
     groups: set[frozenset[str]] = field(factory=set)
     """The replicas of each range in each datacenter, when the cluster has last settled."""
-    accepted: float = 0
-    """When an operator has last accepted a loss."""
-    outlived: set[str] = field(factory=set)
-    """The nodes that have got a copy from before that. Their peers may refuse them."""
+    is_given_up: bool = False
+    """Whether an operator has ever accepted a loss, or most replicas have lost data."""
     constants_written: float = inf
 
     @property
@@ -90,10 +88,6 @@ class Losses:
         if loss is not None:
             self.of[name] = loss
             self.clients.history.bring_back(0 if loss.is_unsynced else loss.taken)
-            if 0 < loss.taken < self.accepted:
-                self.outlived.add(name)
-            elif not loss.taken:
-                self.outlived.discard(name)
 
     def note_recovered(self, names: Iterable[str], healthy: Collection[str]) -> None:
         """Take these nodes at their word: from now on, a write that they lack is not excused."""
@@ -109,7 +103,6 @@ class Losses:
     def note_settled(self, members: Collection[str]) -> None:
         """Note that all members have all data."""
         self.of.clear()
-        self.outlived.clear()
         firsts = {datacenter_of(name): name for name in members}.values()
         self.groups = {
             frozenset(self.cluster.replicas(name, str(at))) for name in firsts for at in range(_PROBES)
@@ -121,6 +114,7 @@ class Losses:
 
     def excuse(self, datacenter: str, owners: Collection[str]) -> None:
         """Excuse the writes of a datacenter's clients that are on no disk of these nodes."""
+        self.is_given_up = True
         absent = [one for name, one in self.unmounted.items() if name in owners and not one.is_outdated]
         disks = [*map(self.on, owners), *[one.stored for one in absent]]
         for item in self.clients.items:
@@ -132,6 +126,6 @@ class Losses:
         disks = list(map(self.on, reached))
         for item in self.clients.items:
             item.keep_only(disks)
-        self.accepted = self.clients.history.tick()
+        self.is_given_up = True
         for name in self.unmounted.keys() & reached:
             self.unmounted[name].is_outdated = True

@@ -9,6 +9,7 @@ from collections import Counter
 from contextlib import suppress
 from math import inf
 
+from trio_dynomite.cluster.bootstrap.recognition import GIVEN_UP
 from trio_dynomite.testing.mistakes import mistakes_in
 from trio_dynomite.testing.sim_cluster import datacenter_of, rack_of
 from trio_dynomite.testing.stories.impacts import CALM, Impact
@@ -26,6 +27,8 @@ _GAPS_S = (0, 0, 0, 0, 0.05, 0.3, 1.5, 4)
 """Between two starts."""
 _FOUNDING_S = 5.0
 """A new cluster in memory with seeds gets its id within this time."""
+_REFUSALS = (GIVEN_UP, "they are two")
+"""Of data that was given up. If that was all data, the cluster has another id."""
 _INCIDENTS = ("requests_fail", "writes_discarded", "disk_lost_data", "server_lost_data")
 _HARMLESS = (*_INCIDENTS, "seeds_unmet", "seeds_silent", "loss_accepted")
 """Warnings that tell of the past, or of a file that could be better."""
@@ -116,8 +119,8 @@ def _in_any_order(stage: Stage, names: list[str]) -> list[str]:
 def _operate(stage: Stage) -> None:
     """Do what the manual says after a loss, as far as the faults of the story justify that."""
     cluster, losses = stage.cluster, stage.losses
-    outlived = [name for name in stage.members if name in losses.outlived]
-    if refused := [name for name in outlived if "refused by" in cluster.why_not_ready(name)]:
+    older = [name for name in stage.members if name in losses.of and losses.of[name].taken]
+    if losses.is_given_up and (refused := [name for name in older if _says(stage, name, *_REFUSALS)]):
         _note(stage, f"wipe {' '.join(refused)}")
         actions.stop(stage, *refused)
         faults.wipe(stage, *refused)
@@ -152,7 +155,12 @@ def _may_need_operator(stage: Stage) -> bool:
 def _asks_for_command(stage: Stage) -> str:
     """A member whose `status` names the command, or ""."""
     names = sorted(stage.members, key=lambda name: name not in stage.losses.of)
-    return next((name for name in names if "accept-loss" in str(stage.cluster.status(name)["problems"])), "")
+    return next((name for name in names if _says(stage, name, "trio-dynomite accept-loss")), "")
+
+
+def _says(stage: Stage, name: str, *texts: str) -> bool:
+    problems = str(stage.cluster.status(name)["problems"])
+    return any([text in problems for text in texts])
 
 
 def _has_small_new_rack(stage: Stage) -> bool:

@@ -111,12 +111,18 @@ def expect_true_status(stage: Stage, name: Node) -> None:
     stage.wait(_CALM_S)
     if name not in stage.serving:
         return
-    said = [cluster.status(name)["datacenters"][0]["readable_ratio"]]
+    said = [_readable(stage, name)]
     replies = cluster.ask_each(name, [f"GET {tag}" for tag in TAGS])
-    said.append(cluster.status(name)["datacenters"][0]["readable_ratio"])
+    said.append(_readable(stage, name))
     errors = {reply for reply in replies if isinstance(reply, ErrorReply)}
     if (said == [1, 1] and errors) or (said == [0, 0] and not errors.issuperset(replies)):
         raise BrokenPromiseError("status", f"{name} calls {said[0]:.0%} readable, and answers {set(replies)}")
+
+
+def _readable(stage: Stage, name: str) -> float:
+    """The share of the datacenter that answers a node's quorum reads: the home, or else its own."""
+    datacenters = stage.cluster.status(name)["datacenters"]
+    return float(next((one for one in datacenters if one["is_home"]), datacenters[0])["readable_ratio"])
 
 
 EXPECTATIONS = (
