@@ -46,6 +46,8 @@ def run(options: Namespace) -> int:
         sys.stderr.write(_what_is_given_up(document))
         if not options.force:
             _confirm(options)
+            if gone := sorted({*_away(fetch(place, "/api/cluster"))}.difference(_away(document))):
+                raise RefusedError(f"Meanwhile, {words.names(gone)} fell silent. Nothing was changed.")
         fetch(place, "/api/accept-loss", {}, admin_token(options))
         _wait_until_serving(asked, names)
         said = f"The loss is accepted, and {words.names(names)} can serve. Import a backup for missing keys."
@@ -60,6 +62,10 @@ def _waits(document: Document) -> list[Document]:
 
 def _waiting(document: Document) -> list[str]:
     return sorted({problem["nodes"][0] for problem in _waits(document)})
+
+
+def _away(document: Document) -> list[str]:
+    return [node["name"] for node in document["nodes"] if node["liveness"] != "up"]
 
 
 def _look(asked: Targets) -> tuple[AdminPort, Document]:
@@ -79,7 +85,7 @@ def _look(asked: Targets) -> tuple[AdminPort, Document]:
 
 def _what_is_given_up(document: Document) -> str:
     texts = [f"{problem['text']}. {problem['detail']}" for problem in _waits(document)]
-    away = [node["name"] for node in document["nodes"] if node["liveness"] != "up"]
+    away = _away(document)
     disks = f"on {words.names(away, 'or')}, or on former disks," if away else "on former disks"
     texts.append(f"The running nodes would go on with what they have. Writes that are only {disks} are lost.")
     return "".join([f"{line}\n" for text in texts for line in words.wrap(words.clean(text), WIDTH)])

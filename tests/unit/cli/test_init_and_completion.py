@@ -39,6 +39,14 @@ def test_init_writes_a_secret_and_enables_tls_on_request(
     assert secret.read_text().strip() not in told
 
 
+def test_init_deletes_only_the_record_of_a_file_that_is_gone(typed: Typed, tmp_path: Path) -> None:
+    record = tmp_path / "db.id"
+    record.write_text("0000000000000001 database\n")
+    assert (typed("init", "db.toml")[0], record.exists()) == (0, False)
+    record.touch()
+    assert (typed("init", "db.toml")[0], record.exists()) == (1, True)
+
+
 def test_init_keeps_an_existing_secret(typed: Typed, tmp_path: Path) -> None:
     secret = tmp_path / "cluster.secret"
     secret.write_text("of another machine")
