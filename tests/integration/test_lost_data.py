@@ -1,15 +1,21 @@
 """With the default settings, a cluster is created once, and only an operator gives data up."""
 
 import json
+import os
 import shutil
 from collections.abc import Iterable, Iterator
+from functools import partial
+from http.server import HTTPServer, SimpleHTTPRequestHandler
+from pathlib import Path
+from threading import Thread
 
 import pytest
 
 from tests.clusters import wait_logged
 from tests.integration import forking
+from tests.integration.seeded import SeededNodes
 from tests.servers import listens
-from trio_dynomite.testing.local import LocalCluster, LocalNode, wait_until
+from trio_dynomite.testing.local import HOST, LocalCluster, LocalNode, wait_until
 
 pytestmark = pytest.mark.integration
 
@@ -108,3 +114,43 @@ def test_two_lost_disks_of_three_stop_the_keys_until_the_loss_is_accepted(cluste
     for node in cluster:
         wait_read(node, b"1000")
     assert json.loads(run(cluster, "accept-loss", "--json")[1]) == {"accepted": False, "nodes": []}
+
+
+@pytest.fixture
+def page(tmp_path: Path) -> Iterator[str]:
+    """The address at which a server has the file `seeds`."""
+    with HTTPServer((HOST, 0), partial(SimpleHTTPRequestHandler, directory=str(tmp_path))) as server:
+        Thread(target=server.serve_forever, daemon=True).start()
+        yield f"http://{HOST}:{server.server_port}/seeds"
+        server.shutdown()
+
+
+@pytest.mark.thorough
+def test_create_waits_for_nodes_that_no_seed_names_with_only_the_variables_of_the_charts_job(
+    page: str, tmp_path: Path
+) -> None:
+    secrets = {"TRIO_DYNOMITE__PEERS__SECRET": "s" * 32, "TRIO_DYNOMITE_ADMIN_TOKEN": "t" * 32}
+    sections = (
+        '[storage]\nengine = "rocksdb"\n[peers]\ntls = "all"\n[tls]\nports = ["admin_port"]\n'
+        '[admin]\ntoken = { env = "TRIO_DYNOMITE_ADMIN_TOKEN" }'
+    )
+    with SeededNodes(tmp_path, sections) as seeded:
+        *seeds, late = nodes = [seeded.lay_out(f"node{at}", f"rack{at % 2}") for at in (1, 2, 3)]
+        (tmp_path / "seeds").write_text("|".join([f"{HOST}:{node.peer_port}" for node in seeds]))
+        for node in nodes:
+            node.variables |= secrets
+            seeded.configure(
+                node.name, f'{{ http = "{page}" }}', f"tokens = [{8191 if node is late else 16383}]"
+            )
+        start_waiting(seeds, "seeds from DNS or HTTP")
+        at = f"--at=https://{HOST}:{seeds[0].admin_port}"
+        command = partial(forking.run, cwd=tmp_path, env=os.environ | secrets)
+        assert "seeds from DNS or HTTP" in command("status", at).stderr
+        refused = command("create", "--nodes=3", "--timeout=1", at)
+        assert "only 2 of 3 nodes have met" in " ".join(refused.stderr.split())
+
+        late.start()
+        assert command("create", "--nodes=3", at).stdout == "created\ntrue\n"
+        assert command("create", "--nodes=3", at).stdout == "created\nfalse\n"
+        seeded.wait_joined()
+        assert late.command("SET", "invoice", 1000) == b"OK"

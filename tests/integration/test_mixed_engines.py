@@ -95,13 +95,12 @@ def test_nodes_in_memory_know_that_the_default_engine_keeps_data(make_cluster: M
             node.variables[f"TRIO_DYNOMITE__NODES__{name}__STORAGE"] = "memory"
     cluster.start()
     assert third.command("SET", "key", "value") == b"OK"
-    wait_until(lambda: third.info()["cluster_id"], "the cluster has its id, which can take a second")
     identity = third.info()["cluster_id"]
     for node in cluster:
         node.kill()
     first.start()
     second.start()
-    wait_logged(first, "their replicas do not answer (node3)")
+    wait_logged(first, "node3 must answer")
 
     cluster.start()
 
@@ -127,7 +126,7 @@ def test_node_in_memory_that_knows_only_seeds_begins_no_second_cluster(tmp_path:
             node.kill()
 
         first.start()
-        wait_logged(first, "their replicas do not answer (node2, node3)")
+        wait_logged(first, "node2, node3 must answer")
         for node in others:
             node.start()
         seeded.wait_joined()

@@ -92,6 +92,7 @@ def undo_mistakes_in_the_database_setup(reader: Reader, port: int) -> None:
     reader.shell(f"trio-dynomite init --for database --port {port}", folder="database")
     with serving(reader, "database", port) as client:
         client.set("greeting", "hello")
+        assert "false" in reader.run("trio-dynomite create", folder="database")
         made = json.loads(reader.shell("trio-dynomite backup --json", folder="database"))
         name = Path(made["path"]).name
         assert name in reader.run("backup --list", folder="database")
@@ -132,8 +133,10 @@ def back_up_redis(reader: Reader, port: int) -> None:
         flush(reader, "redis", client)
         reader.run("trio-dynomite import", folder="redis")
         assert client.get("greeting") == b"hello"
-    shutil.rmtree(reader.path / "redis/data/node1/redis")
-    with reader.running(reader.take("accept_loss"), "redis"), redis.Redis(HOST, port) as client:
+    shutil.rmtree(reader.path / "redis/data/node1")
+    with reader.running("trio-dynomite --node node1", "redis"), redis.Redis(HOST, port) as client:
+        wait_until(lambda: servers.listens(port + 2), "the admin port is open")
+        assert "true\tnode1" in reader.run("accept-loss", "--force", folder="redis")
         wait_until(lambda: servers.listens(port), "the node serves without its data")
         assert client.get("greeting") is None
 
@@ -166,7 +169,7 @@ def test_a_cluster_grows_and_shrinks(tmp_path: Path, hold_ports: HoldPorts) -> N
     write_file(reader, ".", port, QUORUMS)
     with serving(reader, ".", port) as client, ExitStack() as stack:
         client.mset({f"key{number}": number for number in range(20)})
-        for part in ("--adopt", "--primaries spread", "--cancel"):
+        for part in ("trio-dynomite create", "--adopt", "--primaries spread", "--cancel"):
             reader.run(part)
         for part, name, first in (("join", "node4", port + 30), ("replace", "node5", port + 40)):
             stack.enter_context(reader.running(f"{reader.take(part)} --name {name} --base-port {first}"))

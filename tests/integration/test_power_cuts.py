@@ -194,6 +194,7 @@ def test_a_backup_of_the_cluster_verifies_and_restores(disk: Disk, make_cluster:
 
     disk.cut(cluster)
     shutil.rmtree(cluster.directory / "data")
+    (cluster.directory / "cluster.id").unlink()
     cluster.start()
     run(cluster, "backup", "--verify", "--from", destination)
     run(cluster, "restore", "--cluster", "--from", destination)

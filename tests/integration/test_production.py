@@ -56,6 +56,8 @@ def test_three_machines_keep_a_write_through_a_stop_of_all(tmp_path: Path, hold_
         assert reader.run("set greeting", folder=FOLDERS[0]) == "OK\n"
         for part in ("trio-dynomite status", "config nodes", "--cancel"):
             reader.run(part, folder=FOLDERS[0])
+        for part in ("trio-dynomite create", "trio-dynomite accept-loss"):
+            assert "false" in reader.run(part, folder=FOLDERS[0]), "it changes nothing"
     with machines(reader, port):
         assert reader.run("get greeting", folder=FOLDERS[1]) == "hello\n"
 

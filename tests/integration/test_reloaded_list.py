@@ -5,9 +5,9 @@ import signal
 import pytest
 
 from tests.clusters import wait_logged
-from tests.integration import forking
 from tests.integration.conftest import MakeCluster
 from tests.integration.storage_servers import kill_server, wait_replaced
+from tests.servers import listens
 from trio_dynomite.testing.local import wait_until
 
 pytestmark = pytest.mark.integration
@@ -52,6 +52,9 @@ def test_a_list_that_replaces_all_nodes_is_refused(make_cluster: MakeCluster) ->
     wait_logged(cluster["node1"], "keeps no node of the cluster")
     assert [node.stop() for node in cluster] == [0, 0]
 
-    ended = forking.run(str(file))
-    assert ended.returncode == 2
-    assert "has data of the cluster of node1, node2" in ended.stderr
+    for node in cluster:
+        node.name = node.name.replace("node", "new")
+        node.start()
+    for node in cluster:
+        wait_logged(node, "cluster.id shows that a cluster exists")
+        assert not listens(node.port)

@@ -52,8 +52,9 @@ def test_killed_nodes_remember_their_cluster_at_other_addresses(tmp_path: Path) 
         seeded.configure("node1", seed(one, two)).start()
         seeded.configure("node2", seed(one, two)).start()
         seeded.wait_joined()
-        one.kill()
-        two.kill()
+        for node in (one, two):
+            assert node.command("SAVE") == b"OK"  # without any data, it would wait for the other
+            node.kill()
         one.peer_port, two.peer_port = two.peer_port, one.peer_port
 
         seeded.configure("node1", seed(one, two)).start()
