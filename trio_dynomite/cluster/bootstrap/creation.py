@@ -196,7 +196,8 @@ class Creation:
         if answers.keys() != self.roster.running().keys():
             return "nodes have come or gone meanwhile"
         if with_data := sorted([name for name, one in answers.items() if not one.is_empty]):
-            if not (self.identity.founders or self._absent() or is_command):
+            may_lack_nodes = self._absent() or self.members.discovery.may_lack_others
+            if not (self.identity.founders or may_lack_nodes or is_command):
                 self._found(frozenset([one.data for one in answers.values() if one.has_ring]))
             return f"{EXISTS}: {', '.join(with_data)} has data"
         if reason := _why_not_new(answers, own, is_command=is_command):
