@@ -37,6 +37,8 @@ def _why_no_tokens(coordinator: Coordinator) -> str:
         return f"other nodes must restart with this node in [[nodes]] ({names})"
     if reason := _why_rack_waits(coordinator):
         return reason
+    if from_file.is_wanted and not learning.slots:
+        return from_file.obstacle or "it waits for the vote on its tokens: see `status`"
     doing = learning.obstacle or (
         _HAS_COPIED if learning.slots and learning.has_copied else "copies the slots of its tokens"
     )

@@ -186,8 +186,9 @@ def why_no_majority(voting: Voting, cluster_map: ClusterMap) -> str:
     voters = voting.voters(cluster_map)
     if 2 * len(voting.silent) < len(voters):
         return ""
+    needs = f"a change of the ring needs a majority of {', '.join(voters)}"
+    running = voting.roster.running()
+    if lacking := [name for name in voting.silent if name in running and not running[name].may_serve_quorums]:
+        return f"{needs}, and nodes that may lack data do not vote: see `status` about {', '.join(lacking)}"
     way = "use `trio-dynomite remove --force` for" if voting.members.table.has_seeds else "delete"
-    return (
-        f"a change of the ring needs a majority of {', '.join(voters)}: start {', '.join(voting.silent)}, or"
-        f" {way} a node that is lost"
-    )
+    return f"{needs}: start {', '.join(voting.silent)}, or {way} a node that is lost"
