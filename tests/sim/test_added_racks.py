@@ -167,9 +167,7 @@ def test_a_planned_rack_makes_no_quorum_with_a_replica_that_lost_writes() -> Non
         expect-refused c1
     """)
 
-    (stuck,) = [problem for problem in cluster.status("c1")["problems"] if problem["kind"] == "move_stuck"]
-    assert "start a1 or b1" in str(stuck)
-    story.then("start b1; wait 5; read d1")
+    story.then("expect-waiting d1; expect-refused a1 b1 must answer; start b1; wait 5; read d1")
     assert "d1" in cluster.replicas("d1", "key")
 
 

@@ -89,7 +89,7 @@ def test_a_wiped_replica_does_not_end_the_wait_of_a_restored_one():
         """
         backup old a2; rebalance a2=9 b2=9; settle; wait 3
         kill a2 b2; restore old; wipe b2; start; wait 10
-        expect-refused a2 REFUSED; expect-waiting b2 lack them, too (a2); end
+        expect-refused a2 REFUSED; expect-waiting b2 accept-loss; end
         """,
         nodes="a1 a2 b1 b2",
         seeds="a1 b1",

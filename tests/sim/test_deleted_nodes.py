@@ -188,13 +188,13 @@ def test_no_collection_of_tombstones_drops_the_writes_of_the_deleted_majority(co
 
 
 @pytest.mark.thorough
-@pytest.mark.parametrize("begins_alone", [False, True])
-def test_added_replica_does_not_end_the_wait_for_a_deleted_majority(begins_alone: bool) -> None:
-    alone = "start d1; wait 5; expect-info d1 state NORMAL; start a1; wait 5"
+@pytest.mark.parametrize("starts_first", [False, True])
+def test_added_replica_does_not_end_the_wait_for_a_deleted_majority(starts_first: bool) -> None:
+    alone = "start d1; wait 5; expect-waiting d1; start a1; wait 5"
     check(
         f"""
         {A1_MISSES_WRITES}; edit a1 d1; backup last a1; restore last a1
-        {alone if begins_alone else "start; wait 5"}
+        {alone if starts_first else "start; wait 5"}
         wait 3; expect-waiting d1; expect-refused a1; expect-problem a1 {NEEDED}
         accept-loss a1; wait 8; expect-keys d1 all DC_QUORUM; expect-no-problem d1 replicas_deleted; end
         """,

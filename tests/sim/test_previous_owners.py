@@ -79,7 +79,6 @@ def test_a_deleted_majority_that_runs_on_keeps_its_writes_when_it_is_listed_agai
         restart a1; wait 5; restart b1; wait 5; read c1; end
         """,
         nodes=five,
-        storage="memory",
         settings=COLLECTING,
     )
 

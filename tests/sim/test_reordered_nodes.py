@@ -39,7 +39,11 @@ def test_nodes_with_swapped_disks_copy_their_ranges_before_they_serve(nodes: str
     for at, name in enumerate(cluster.nodes):
         cluster.restore(name, disks[at ^ 1])
 
-    story.then("start; expect-ready a1")
+    story.then("start; wait 3")
+    if "b1" in nodes:  # no replica of any range has its former disk
+        cluster.admin("a1", "/api/accept-loss")
+
+    story.then("wait 1; expect-ready a1")
 
 
 def test_a_copy_of_another_nodes_disk_is_not_taken_for_a_swap() -> None:
@@ -94,7 +98,7 @@ def test_an_added_node_waits_for_a_range_that_its_restored_previous_owner_lacks(
     before_its_first_snapshot = f"kill {restarted}; wipe a3; start; wait 10" if restarted else ""
     check(
         f"""
-        {MOVED_AFTER_A_BACKUP}; edit a2 a1 a3; start; wait 10; {before_its_first_snapshot}
+        {MOVED_AFTER_A_BACKUP}; edit a2 a1 a3; start; wait 10; {before_its_first_snapshot}; wait 3
         expect-waiting a3 see `status` about a1; expect-waiting a1 from before their move; end
         """,
         nodes="a1 a2",

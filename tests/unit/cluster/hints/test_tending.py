@@ -1,5 +1,6 @@
 """The files of hints on a real disk, and the task that syncs and heals them."""
 
+import os
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -53,10 +54,10 @@ async def wait_until(happened: Callable[[], bool]) -> None:
 
 @contextmanager
 def synced(monkeypatch: pytest.MonkeyPatch) -> Iterator[list[int]]:
-    """The calls of fsync."""
+    """The calls of fsync for files. New directories have their own."""
     calls: list[int] = []
     with monkeypatch.context() as patch:
-        patch.setattr(folder_module.os, "fsync", calls.append)
+        patch.setattr(folder_module.os, "fsync", lambda fd: os.path.isdir(fd) or calls.append(fd))
         yield calls
 
 

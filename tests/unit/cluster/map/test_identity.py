@@ -79,7 +79,7 @@ def test_the_lower_set_of_founders_wins() -> None:
     for told, expected in (([7, 9], [3, 7]), ([2, 7], [2, 7]), ([], [2, 7])):
         theirs = Claim(1, 1, frozenset(told))
         assert cluster.recognition.why_foreign(theirs, is_familiar=False) is None
-        cluster.cluster_id.join(theirs.founders)
+        cluster.creation.join(theirs.founders)
         assert cluster.identity.founders == set(expected)
 
 

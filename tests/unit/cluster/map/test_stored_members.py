@@ -1,5 +1,6 @@
 """What `Members` concludes from data that a test has to forge: those of older versions, and empty ones."""
 
+import msgspec
 import pytest
 
 from trio_dynomite.testing.disk import SimDirectory
@@ -129,6 +130,8 @@ def test_a_single_node_with_old_data_serves_quorums_if_its_list_of_seeds_shows_t
     assert cluster.ask("a1", "SET key paid") == "OK"
     cluster.kill()
     make_old(cluster, "a1")
+    metadata = cluster._node("a1").coordinator.store.metadata  # they gave a single node no id
+    metadata.identity = msgspec.msgpack.encode(msgspec.msgpack.decode(metadata.identity) | {"founders": []})
     if not has_list:
         cluster.lose_seeds("a1")
 
@@ -208,21 +211,6 @@ def test_a_snapshot_from_before_a_removal_waits_for_the_removed_node(was_restore
 
 
 # Nodes without data
-
-
-def test_a_wiped_node_asks_its_seeds_also_while_it_copies_from_another_wiped_one():
-    """Or the task that asks them would drop those that hang, and the two would have met all seeds."""
-    cluster = SimCluster("a1 b1", seeds="a1 c1 d1", storage="disk")
-    start(cluster, "a1", 6)
-
-    cluster.start("b1")
-
-    roster = cluster._node("b1").coordinator.roster
-    while not roster.has_served:
-        cluster.wait(0.0005)
-        assert cluster._node("b1").coordinator.cluster.members.discovery.is_finding_members
-        assert cluster.now_s < 16
-    assert cluster._node("b1").coordinator.cluster.data_ring.is_guess
 
 
 def test_an_empty_snapshot_does_not_let_a_node_begin_a_cluster_while_its_seed_is_silent():

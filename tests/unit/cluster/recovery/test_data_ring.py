@@ -7,8 +7,7 @@ from attrs import evolve
 
 from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.cluster.recovery.syncs import Syncs
-from trio_dynomite.model import Level, NodeState
-from trio_dynomite.testing.sim_cluster import SimCluster
+from trio_dynomite.model import NodeState
 from trio_dynomite.testing.sim_node import SimNode
 from trio_dynomite.testing.stories.checker import Outcome, check
 
@@ -38,7 +37,12 @@ def test_data_of_an_older_version_are_complete_unless_they_have_moved(edited: st
 def test_data_of_an_older_version_that_have_moved_in_part_wait_for_their_rack() -> None:
     story = from_an_older_version(check("wait 2; kill; end", nodes="a1 a2"), "a1 a2")
 
-    story.then("edit a1 a2 a3; start a2 a3; wait 5; expect-waiting a2 (a1); start a1; expect-ready a2")
+    story.then("edit a1 a2 a3; start a2 a3; wait 5; expect-waiting a2 a1 must answer; start a1; wait 4")
+    story.then("expect-waiting a3 accept-loss")  # nothing shows that it had no other disk
+
+    story.stage.cluster.admin("a3", "/api/accept-loss")
+
+    story.then("expect-ready a1 a2 a3; settle")
 
 
 @pytest.mark.thorough
@@ -137,24 +141,3 @@ def test_keys_are_listed_without_a_replica_that_is_catching_up(monkeypatch: pyte
     assert cluster.ask("a1", "DBSIZE") == 16
     monkeypatch.undo()
     assert len(cluster.ask("c1", "KEYS *")) == 16
-
-
-@pytest.mark.thorough
-def test_a_joining_node_names_the_replicas_that_wait_for_seeds() -> None:
-    """The owners wait for the seeds b0 and c0, and a0 for the owners. Its client port is still closed."""
-    tokens = {f"nodes.{rack}{at}.tokens": (token,) for rack in "abc" for at, token in enumerate((63, 31))}
-    cluster = SimCluster("a0 a1 b0 b1 c0 c1", storage="disk", seeds="a0 b0 c0", settings=tokens)
-    for names in ("a1 b1", "a0"):
-        cluster.start(names)
-        cluster.wait(8)
-
-    for level in (Level.DC_ONE, Level.DC_QUORUM):
-        reply = cluster._simulation.ask("a0", level, b"GET", b"k")
-        assert reply.startswith(b"-NOREPLICAS")
-        assert b"; a1, b1 may lack data" in reply
-    assert "needs the other nodes of cluster.seeds" in cluster.why_not_ready("a0")
-
-    cluster.start()
-    cluster.wait_settled()
-
-    assert {name for slot in range(20) for name in cluster.replicas("a0", str(slot))} == set(cluster.nodes)

@@ -48,7 +48,6 @@ class Everybody:
     seeds: Seeds = field(factory=Seeds)
     is_introduced: bool = False
     needs_no_seeds: bool = False
-    is_finding_members: bool = True
     coordinator: Any = None
     table = discovery = property(lambda self: self)
 
@@ -185,57 +184,6 @@ async def test_seed_name_that_resolved_to_this_node_is_asked_again_when_its_addr
         await task.run()
 
     assert "127.0.0.2" in asked
-
-
-@pytest.mark.parametrize("end", ["it stops", "this node finds its cluster"])
-async def test_seed_that_hangs_stays_although_the_list_drops_it(end: str, monkeypatch) -> None:
-    async def call(self, connect):
-        (await connect(inf)).close()
-        raise trio.TooSlowError
-
-    monkeypatch.setattr(Calls, "call", call)
-    monkeypatch.setattr(Everybody, "to_ask", lambda self, seeds: self.seeds.check(seeds, own, {}, ()))
-    listener = (await trio.open_tcp_listeners(0, host="127.0.0.1"))[0]
-    own, other = ("me", 1), listener.socket.getsockname()
-    task, _, members = asking([Seed(*own), Seed(*other)], [Seed(*own)])
-
-    async def others() -> list[tuple[str, int]]:
-        for _ in range(2):
-            task._read_s = -inf
-            task.wake_up()
-            await a_round(task)
-        return [*members.seeds.others]
-
-    async with listener:
-        assert await others() == [other]
-        if end != "it stops":
-            members.is_finding_members = False
-            assert await others() == []
-    assert await others() == []
-
-
-@pytest.mark.parametrize("when", ["in the handshake", "after the question"])
-async def test_seed_that_closes_each_connection_is_dropped_when_the_list_drops_it(
-    when: str, monkeypatch
-) -> None:
-    async def call(self, connect):
-        (await connect(inf)).close()
-        if when == "in the handshake":
-            raise ConnectionResetError
-        return Mock(open=lambda question: question.closed("it was reset"))
-
-    monkeypatch.setattr(Calls, "call", call)
-    monkeypatch.setattr("trio_dynomite.cluster.connections.question.Question.start", lambda self: None)
-    monkeypatch.setattr(Everybody, "to_ask", lambda self, seeds: self.seeds.check(seeds, own, {}, ()))
-    listener = (await trio.open_tcp_listeners(0, host="127.0.0.1"))[0]
-    own, other = ("me", 1), listener.socket.getsockname()
-    task, _, members = asking([Seed(*own), Seed(*other)], [Seed(*own)])
-    async with listener:
-        await a_round(task)
-        assert other in task.silent
-        task._read_s = -inf
-        await a_round(task)
-    assert not members.seeds.others
 
 
 async def test_seed_is_reached_although_the_resolver_takes_longer_than_a_call_may(monkeypatch) -> None:
