@@ -243,7 +243,7 @@ def test_a_restored_node_keeps_what_it_has_counted_alone() -> None:
 
 @pytest.mark.thorough
 def test_a_backup_from_before_the_cluster_has_grown_brings_no_deleted_key_back() -> None:
-    cluster = with_seeds("a1", seeds="a1 b1")
+    cluster = with_seeds("a1", seeds="a1")
     run(cluster, "SET {0}n v", "SET other v", level="DC_ONE")
     backup = cluster.back_up("a1")
     assert run(cluster, "DEL {0}n", level="DC_ONE") == [1]

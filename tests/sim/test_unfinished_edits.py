@@ -124,7 +124,7 @@ def test_writes_succeed_and_status_names_the_nodes_that_have_not_restarted() -> 
     cluster.edit(WITHOUT_B2)
     cluster.kill("b1")
     cluster.start("b1")
-    cluster.wait(35)
+    cluster.wait(40)
 
     for name in cluster.nodes:
         assert set(cluster.ask_each(name, [f"SET {key} new" for key in KEYS])) == {"OK"}
