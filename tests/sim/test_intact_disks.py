@@ -49,6 +49,10 @@ def test_replicas_that_are_restored_wait_for_the_nodes_that_have_got_their_slots
     check(steps, has_limits=True, has_defaults=True)
 
 
+def test_accepted_loss_of_a_deleted_voter_outlasts_the_vote_that_waits_for_it():
+    check("stop; edit a2; start; wait 5; accept-loss a2; wait 10; expect-members a2 a2", nodes="a1 a2")
+
+
 def test_script_that_lists_keys_runs_again_if_its_primary_changes():
     steps = """
         try-write b1; delete-beside b1; wait 0.3; load 0.05; cut a1 c1; wait 3; load inf; settle

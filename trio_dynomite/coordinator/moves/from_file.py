@@ -56,6 +56,8 @@ class FromFile:
     """The nodes that must first read the same `[[nodes]]`."""
     needed: list[str] = field(factory=list)
     """The deleted nodes that are down, and may have writes that no other node has."""
+    _given_up: set[str] = field(factory=set)
+    """Those of them whose loss was accepted. A vote without them can take longer than that holds."""
     _deleted: list[str] = field(factory=list)
     """The nodes of the cluster map that the list lacks."""
     _is_asking: bool = False
@@ -134,6 +136,7 @@ class FromFile:
     def tick(self) -> None:
         """Ask the other nodes whether the change can be made, and propose it."""
         roster = self.roster
+        self._note_given_up()
         if self._is_asking or self.proposals.waiting or roster.turn.mono_s < self._next_s:
             return
         self._next_s = roster.turn.mono_s + _ASK_S
@@ -162,9 +165,9 @@ class FromFile:
         is_stuck = not is_majority(answers, voters) and first == self.roster.node.name
         if self.needed:
             self.losses.accept_by_setting()
-        if droppable and (
-            self.losses.is_accepted and first == self.roster.node.name if self.needed else is_stuck
-        ):
+        self._note_given_up()
+        is_given_up = self._given_up == set(self.needed) and first == self.roster.node.name
+        if droppable and (is_given_up if self.needed else is_stuck):
             if self.needed:
                 self.roster.log(
                     "data.given_up", reason=f"only {', '.join(self.needed)} may have had some writes"
@@ -172,6 +175,9 @@ class FromFile:
             force(self.roster, self.members, down, self._edited(self.members.epochs.draft().without(down)))
         elif self.is_wanted:
             self.proposals.add(Proposal(self._edited, self._report, needs_planner=False))
+
+    def _note_given_up(self) -> None:
+        self._given_up = {name for name in self.needed if self.losses.is_accepted or name in self._given_up}
 
     def _note_needed(self, down: list[str]) -> None:
         roster, before = self.roster, self.needed
