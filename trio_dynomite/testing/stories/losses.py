@@ -46,7 +46,7 @@ class Volume:
     taken: float
     stored: Mapping[str, Stored]
     loss: Loss | None
-    snapshot: float
+    snapshot: Loss
     is_outdated: bool = False
     """The node has gone on with another disk, so this one is only an older copy."""
     witnesses: set[str] = field(factory=set)
@@ -88,6 +88,10 @@ class Losses:
         if loss is not None:
             self.of[name] = loss
             self.clients.history.bring_back(0 if loss.is_unsynced else loss.taken)
+
+    def copy_of(self, name: str) -> Loss:
+        """What it would mean for a node to return to its present data."""
+        return Loss(self.clients.history.tick(), is_blank=name in self.of and self.of[name].is_blank)
 
     def note_recovered(self, names: Iterable[str], healthy: Collection[str]) -> None:
         """Take these nodes at their word: from now on, a write that they lack is not excused."""

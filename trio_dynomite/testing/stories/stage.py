@@ -19,7 +19,7 @@ from trio_dynomite.testing.stories.clients import Clients, OnEnd
 from trio_dynomite.testing.stories.history import History, Write
 from trio_dynomite.testing.stories.impacts import SEVERAL, Impact
 from trio_dynomite.testing.stories.limits import MEETING_S, Strangers
-from trio_dynomite.testing.stories.losses import Loss, Losses
+from trio_dynomite.testing.stories.losses import BLANK, Loss, Losses
 from trio_dynomite.testing.stories.story import BrokenPromiseError, Story, require
 
 Request = Callable[[OnEnd], None]
@@ -36,7 +36,7 @@ class Backup:
     """The backup of one node."""
 
     data: bytes
-    taken: float
+    loss: Loss
     binding: Collection[Write]
     """The writes that the cluster had to have then."""
     changes: int
@@ -75,8 +75,8 @@ class Stage:
     """The same when the cluster has last settled, or when the oldest restored backup was made."""
     backups: dict[str, dict[str, Backup]] = field(factory=dict)
     """By their label, and by node."""
-    snapshots: dict[str, float] = field(factory=dict)
-    """When each node has last written one."""
+    snapshots: dict[str, Loss] = field(factory=dict)
+    """What each node returns to after a kill."""
     is_cold: bool = True
     """The cluster has yet to settle for the first time."""
     load_gap_s: float = inf
@@ -214,10 +214,9 @@ class Stage:
             is_remembered = set(self.storages.values()) != {"memory"} and name not in self.wiped
             self.lose(name, evolve(earlier, taken=0), is_wiped=not is_remembered)
         elif storage == "snapshots" and is_orderly:
-            self.snapshots[name] = self.history.tick()
+            self.snapshots[name] = self.losses.copy_of(name)
         elif storage == "snapshots":
-            taken = self.snapshots.get(name, 0)
-            self.lose(name, evolve(earlier, taken=taken, is_blank=earlier.is_blank or not taken))
+            self.lose(name, self.snapshots.get(name, BLANK))
         elif (storage == "redis" and not is_orderly) or (storage == "rocksdb" and power):
             self.lose(name, evolve(earlier, taken=min(earlier.taken, self.history.tick()), is_unsynced=True))
 

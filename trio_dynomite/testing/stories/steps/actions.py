@@ -9,7 +9,7 @@ from typing import Any, Literal
 
 from trio_dynomite.testing.machine import SYNCED, Storage
 from trio_dynomite.testing.sim_cluster import datacenter_of
-from trio_dynomite.testing.stories.losses import BLANK, Loss
+from trio_dynomite.testing.stories.losses import BLANK
 from trio_dynomite.testing.stories.stage import Backup, Stage
 from trio_dynomite.testing.stories.steps.arguments import (
     Field,
@@ -63,9 +63,9 @@ def backup(stage: Stage, label: NewLabel, *names: Node) -> None:
     there = [*stage.serving, *(stage.stopped if names and not stage.story.has_limits else ())]
     able = [name for name in there if stage.storages[name] != "memory"]
     for name in among(names, able, "serving, with other storage than memory"):
-        now = stage.snapshots[name] = stage.history.tick()
+        loss = stage.snapshots[name] = stage.losses.copy_of(name)
         data, binding = stage.cluster.back_up(name), stage.history.binding()
-        made = Backup(data, now, binding, stage.settled_changes, stage.storages[name])
+        made = Backup(data, loss, binding, stage.settled_changes, stage.storages[name])
         stage.backups.setdefault(label, {})[name] = made
 
 
@@ -85,10 +85,10 @@ def restore(stage: Stage, label: Label, *names: Node) -> None:
         stage.cluster.restore(name, made[name].data)
         if stage.storages[name] not in SYNCED:  # it looks like the data after a crash, so peers merge it
             stage.clients.allow_torn({write for write in made[name].binding if not write.binds})
-        stage.snapshots[name] = made[name].taken
+        stage.snapshots[name] = made[name].loss
         stage.settled_changes = min(stage.settled_changes, made[name].changes)
         stage.drained.discard(name)
-        stage.lose(name, Loss(made[name].taken))
+        stage.lose(name, made[name].loss)
 
 
 def value_of(text: str) -> Any:

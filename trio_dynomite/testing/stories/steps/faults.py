@@ -141,7 +141,7 @@ def unmount(stage: Stage, *names: Node) -> None:
     for name in chosen:
         if name in stage.full:
             free(stage, name)
-        snapshot = stage.snapshots.get(name, 0)
+        snapshot = stage.snapshots.get(name, BLANK)
         losses.unmounted[name] = Volume(stage.history.tick(), losses.on(name), losses.of.get(name), snapshot)
         stage.cluster.unmount(name)
         _note_empty(stage, name)
