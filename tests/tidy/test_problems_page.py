@@ -30,7 +30,6 @@ PLACEHOLDERS = {
 
 RAW_REASONS = {
     "replicas_deleted": "NODES",
-    "seeds_unmet": "SEED",
     "certificate_lacks_host": "HOST",
     "events_overridden": "FLAGS",
     "job_fails": "JOB",
@@ -45,7 +44,7 @@ RAW_REASONS = {
 
 GUIDES = {
     "runbooks.md#a-clock-is-wrong": "clock_off",
-    "runbooks.md#a-node-does-not-become-ready": "data_missing seeds_silent",
+    "runbooks.md#a-node-does-not-become-ready": "data_missing",
     "runbooks.md#accept-a-loss-of-data": "loss_accepted",
     "runbooks.md#a-restarted-node-does-not-count-for-quorums": "no_quorum",
     "runbooks.md#writes-are-in-doubt": "writes_in_doubt",
@@ -68,7 +67,8 @@ GUIDES = {
     "runbooks.md#tombstones-grow": "tombstones_held",
     "commands.md#parameters-that-promise-safety": "parameters_ignored",
     "deployment.md#keyspace-notifications": "events_overridden",
-    "storage.md#lost-files": "disk_lost_data range_lost",
+    "deployment.md#create-a-cluster": "cluster_unrecorded",
+    "storage.md#lost-files": "disk_lost_data",
     "storage.md#snapshots": "snapshot_damaged",
     "storage-servers.md#when-a-server-fails-or-is-full": "server_nearly_full server_lost_data",
     "storage-servers.md#eviction": "eviction_refused",
@@ -76,7 +76,7 @@ GUIDES = {
     "backups.md#choose-a-destination": "destination_awaited",
     "backups.md#restore-a-cluster": "restore_unfinished",
     "backups.md#backups-on-a-nodes-own-machine": "backup_fails backup_old",
-    "growing.md#seeds": "members_unknown seeds_unmet seeds_lack_others",
+    "growing.md#seeds": "members_unknown seeds_lack_others",
     "growing.md#if-a-move-is-stuck": "move_stuck",
     "tokens.md#change-a-ring-with-tokens": "tokens_pending",
     "tokens.md#edit-the-node-list": "nodes_leaving nodes_left node_unknown",

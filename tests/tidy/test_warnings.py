@@ -13,6 +13,7 @@ PROBLEMS = {
     "certificate_expires": ["a certificate has expired", "a certificate expires soon"],
     "certificates_unused": ["new certificates are not used, the old ones stay"],
     "cluster_backup_fails": ["cluster_backup.failed"],
+    "cluster_unrecorded": ["cluster.unrecorded"],
     "clock_off": ["clock.off"],
     "data_missing": ["data.missing"],
     "digests_drifted": ["digest.drifted"],

@@ -287,6 +287,12 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             "{reason} After a restart, it knows only the nodes of its settings and of any snapshot.",
             f"{_CHECK_DISK} The next snapshot writes the file again, and so does a restart.",
         ),
+        "cluster_unrecorded": Advice(
+            WARNING,
+            "{name} cannot record that its cluster exists",
+            "{reason} Without that record, nodes whose data is not mounted may begin an empty cluster.",
+            "Make room on that disk, or delete the file if it is damaged. Then restart the node.",
+        ),
         "server_lost_data": Advice(
             WARNING,
             "The storage server of {name} has lost data",

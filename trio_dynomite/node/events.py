@@ -30,6 +30,7 @@ WARNINGS = {
     "data.unread": "to get the writes that only these deleted nodes have, start them with their former file",
     "data.given_up": "import a backup if keys are missing; remove storage.accept_loss if it is set",
     "stop.unsent": "use `trio-dynomite drain` before a stop, raise timeouts.stop, or turn snapshots on",
+    "cluster.unrecorded": "make room, or delete the file if it is damaged; then restart the node",
     "members.file_failed": _CHECK_DISK,
     "digest.drifted": "check this machine's memory, and report this line",
     "write.discarded": "write such keys at DC_QUORUM, and give them a home if there are several datacenters",

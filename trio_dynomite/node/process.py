@@ -173,8 +173,9 @@ class NodeProcess:
         raw.on_state, coordinator.cluster.recognition.on_taken = self._on_state, self._on_taken
         coordinator.moves.on_map = self._on_map
         coordinator.cluster.creation.why_only_by_command = self._why_only_by_command
-        if self.record is not None:
-            coordinator.cluster.creation.on_identified = self.record.keep
+        if (record := self.record) is not None:
+            coordinator.cluster.creation.on_identified = record.keep
+            server.troubles.reasons["cluster_unrecorded"] = lambda: record.failure
         self._make_gossip()
         observer = Observer(self.server, self._turn, _platform(self.name))
         server.cpu_s, server.statistics.startup_bytes = time.process_time, startup_bytes

@@ -10,15 +10,13 @@ import re
 import tempfile
 from pathlib import Path
 
-from attrs import frozen
+from attrs import define
 
-from trio_dynomite.logs import get_logger
+from trio_dynomite.node.events import log_event
 from trio_dynomite.storage.files import sync_folder
 
 _LINE = re.compile(r"([0-9a-f]{16}) (.+)")
 _READ_ONLY = (errno.EROFS, errno.EACCES)
-
-log = get_logger()
 
 
 def record_of(file: str | Path) -> Path:
@@ -27,13 +25,15 @@ def record_of(file: str | Path) -> Path:
     return path.with_name(f"{path.name.removesuffix('.toml')}.id")
 
 
-@frozen
+@define(eq=False)
 class Record:
     """One cluster's line in a record. The nodes of a machine share it."""
 
     path: Path
     name: str
     """Of the cluster."""
+    failure: str = ""
+    """Why it was not written, if an operator should mend that."""
 
     def objection(self) -> str:
         """Why this machine cannot tell that there was no such cluster before; "" if it can."""
@@ -50,18 +50,17 @@ class Record:
         return ""
 
     def keep(self, cluster: int) -> None:
-        """Record the cluster's id durably. A failure is only logged."""
+        """Record the cluster's id durably, or note the `failure`."""
+        self.failure = ""
         try:
             ids = self._read()
             if ids.get(self.name) != f"{cluster:016x}":
                 self._write(ids | {self.name: f"{cluster:016x}"})
         except (OSError, ValueError) as error:
-            facts = {"path": str(self.path), "reason": _why(error)}
-            if isinstance(error, OSError) and error.errno in _READ_ONLY:  # then `objection` protects the data
-                log.info("the cluster is not recorded", **facts)
-            else:
-                todo = "make room, or delete the file if it is damaged; the node's next start writes it"
-                log.warning("the cluster is not recorded", **facts, todo=todo)
+            # In a read-only directory, `objection` protects the data without the file.
+            if not (isinstance(error, OSError) and error.errno in _READ_ONLY):
+                self.failure = f"{self.path}: {_why(error)}"
+                log_event("cluster.unrecorded", reason=self.failure)
 
     def _read(self) -> dict[str, str]:
         """Return the ids by the names of their clusters. Raises OSError, or ValueError if it is damaged."""

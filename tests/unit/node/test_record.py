@@ -64,3 +64,8 @@ def test_a_record_that_cannot_be_written_objects_and_ends_no_node(tmp_path: Path
     record = Record(tmp_path / "missing" / "db.id", "shop")
     record.keep(1)
     assert "cannot be written" in record.objection()
+    assert record.failure == f"{record.path}: No such file or directory"
+
+    record.path.parent.mkdir()
+    record.keep(1)
+    assert not record.failure
