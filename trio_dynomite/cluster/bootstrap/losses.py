@@ -77,8 +77,8 @@ class Losses:
 
     @property
     def _is_whole(self) -> bool:
-        data = self.roster.own.data
-        return data.is_complete and not data.is_recovering
+        own = self.roster.own
+        return not (own.fitness.lacks_data or own.data.is_recovering)
 
     def tick(self) -> None:
         """End an acceptance, or it would cover the next loss. An edit of `[[nodes]]` gets time to use it."""
