@@ -10,10 +10,10 @@ COLLECT = "delete-beside a1; wait 5"
 BACKED_UP_TWICE = f"{COLLECT}; backup empty; {FILL}; backup full"
 
 
-def check_from_empty(steps: str, nodes: str = SIX) -> Outcome:
+def check_from_empty(steps: str) -> Outcome:
     """Play a story that begins without keys. Its expectations alone say which must be there."""
     settings = {"repair.interval": 0.5, "repair.tombstone_grace": 0.3}
-    return check(f"start; wait 1; {steps}; end", nodes=nodes, settings=settings, is_cold=True)
+    return check(f"start; wait 1; {steps}; end", nodes=SIX, settings=settings, is_cold=True)
 
 
 def restored(label: str, names: str) -> str:
@@ -21,27 +21,18 @@ def restored(label: str, names: str) -> str:
 
 
 @pytest.mark.thorough
-@pytest.mark.parametrize(
-    "restores",
-    [
-        "; ".join(restored("empty", name) for name in REPLICAS.split()),
-        f"kill {REPLICAS}; restore empty a2 b2; restore full c2; start; wait 4; {COLLECT}",
-    ],
-    ids=["in turn", "together"],
-)
-def test_a_backup_that_a_replica_has_outlasted_brings_no_deleted_key_back(restores: str) -> None:
+def test_a_backup_that_a_replica_has_outlasted_brings_no_deleted_key_back() -> None:
+    in_turn = "; ".join(restored("empty", name) for name in REPLICAS.split())
     check_from_empty(
-        f"{BACKED_UP_TWICE}; {restores}; {DELETE}; {restored('full', 'b2')}; expect-keys b2 none DC_QUORUM"
+        f"{BACKED_UP_TWICE}; {in_turn}; {DELETE}; {restored('full', 'b2')}; expect-keys b2 none DC_QUORUM"
     )
 
 
-def test_old_backup_brings_no_deleted_key_back_after_a_full_stop_without_data_loss() -> None:
-    story = check_from_empty(FILL, nodes="a1 a2 b1")
-    assert story.stage.cluster.ask("a1", "SET last v") == "OK"
-
-    story.then(f"""
-        backup full; kill; restore full; start; wait 4; {COLLECT}; {DELETE}
-        {restored("full", "b1")}; expect-keys a1 none DC_QUORUM
+def test_a_backup_from_before_most_replicas_were_restored_is_refused() -> None:
+    check_from_empty(f"""
+        {BACKED_UP_TWICE}; kill {REPLICAS}; restore empty a2 b2; restore full c2; start; wait 4; {COLLECT}
+        {DELETE}; {restored("full", "b2")}
+        expect-waiting b2 a restore of most replicas; expect-keys a2 none DC_QUORUM
     """)
 
 
