@@ -38,9 +38,9 @@ def count_for_quorums_at_once(patch: pytest.MonkeyPatch) -> None:
     [
         (store_no_members, "restarting", 8),
         (count_for_quorums_at_once, "forgetting", 0),
-        (count_for_quorums_at_once, "story", 0),
-        (create_again, "story", 0),
-        (take_new_disks_for_the_former, "story", 0),
+        (count_for_quorums_at_once, "story", 7),
+        (create_again, "story", 5),
+        (take_new_disks_for_the_former, "story", 5),
     ],
 )
 def test_planted_fault_is_found(
