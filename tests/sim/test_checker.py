@@ -2,7 +2,6 @@
 
 import pytest
 
-from trio_dynomite.cluster.bootstrap.quorum_check import QuorumCheck
 from trio_dynomite.testing.sim_cluster import SimCluster
 from trio_dynomite.testing.stories.checker import check, play
 from trio_dynomite.testing.stories.clients import DIVIDING_TOKENS
@@ -142,12 +141,8 @@ def test_story_goes_on_with_the_operators_command_if_most_replicas_have_lost_the
     [("stop a1; wipe a1", {}), ("stop a1 b2; replace a1 b2", {"nodes": "a1 a2 b1 b2 c1 c2"})],
     ids=["one disk", "one disk of each shard"],
 )
-def test_waiting_for_an_operator_after_a_smaller_loss_is_a_failure(steps, setup, monkeypatch):
+def test_smaller_loss_heals_by_itself(steps, setup):
     assert not operators_steps(check(steps, has_limits=True, **setup))
-
-    monkeypatch.setattr(QuorumCheck, "_why_wait", lambda self, connected: "it likes to wait")
-
-    assert play(Story(steps, has_limits=True, **setup)).kind == "stuck"
 
 
 def test_pairs_must_stay_whole_after_a_change_of_the_ring_and_the_loss_of_a_disk():

@@ -10,6 +10,8 @@ from trio_dynomite.cluster.bootstrap.quorum_check import QuorumCheck
 from trio_dynomite.cluster.map.discovery import Discovery
 from trio_dynomite.cluster.replica_state import ReplicaState
 from trio_dynomite.storage.metadata import Metadata
+from trio_dynomite.testing.stories.checker import play
+from trio_dynomite.testing.stories.story import Story
 
 
 def create_again(patch: pytest.MonkeyPatch) -> None:
@@ -48,3 +50,9 @@ def test_planted_fault_is_found(
 ) -> None:
     plant(monkeypatch)
     find(plant.__name__, kind, known)
+
+
+def test_asking_for_an_operator_after_the_loss_of_one_disk_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(QuorumCheck, "_why_wait", lambda self, connected: "it likes to wait")
+
+    assert play(Story("stop a1; wipe a1", has_limits=True)).kind == "stuck"

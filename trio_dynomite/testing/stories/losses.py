@@ -49,7 +49,7 @@ class Volume:
     snapshot: Loss
     is_outdated: bool = False
     """The node has gone on with another disk, so this one is only an older copy."""
-    witnesses: set[str] = field(factory=set)
+    met: set[str] = field(factory=set)
     """The nodes that have run beside that other disk, and have lost no data since."""
 
 
@@ -84,7 +84,7 @@ class Losses:
         """Note that the data of a node was replaced."""
         self.is_new = True
         for volume in self.unmounted.values():
-            volume.witnesses.discard(name)
+            volume.met.discard(name)
         if loss is not None:
             self.of[name] = loss
             self.clients.history.bring_back(0 if loss.is_unsynced else loss.taken)
@@ -100,9 +100,7 @@ class Losses:
                 del self.of[name]
             if (volume := self.unmounted.get(name)) is not None:
                 volume.is_outdated = True
-                volume.witnesses.update(
-                    filter(self.cluster.serves_quorums, healthy) if name in healthy else ()
-                )
+                volume.met.update(filter(self.cluster.serves_quorums, healthy) if name in healthy else ())
 
     def note_settled(self, members: Collection[str]) -> None:
         """Note that all members have all data."""

@@ -248,11 +248,11 @@ class Stage:
         known = {name for member in knowing for name in self.cluster.ring_of(member)}
         return [name for name in self.storages if name in self.members or name in known]
 
-    def has_witnesses(self, name: str) -> bool:
-        """Whether other racks than its own have run beside a node's present disk, and know that still."""
+    def would_be_recognized(self, name: str) -> bool:
+        """Whether all other members have met a node's present disk, and have lost no data since."""
         volume, others = self.losses.unmounted[name], set(self.members) - {name}
         has_replicas = min(map(len, self.racks(datacenter_of(name)))) > 1
-        return has_replicas and volume.witnesses >= others and others.isdisjoint(self.losses.of)
+        return has_replicas and volume.met >= others and others.isdisjoint(self.losses.of)
 
     def send_all(self, requests: Iterable[Request]) -> list[str]:
         """Send requests at once, wait for all, and return their errors. A success is ""."""

@@ -152,8 +152,8 @@ def mount(stage: Stage, *names: Node) -> None:
     losses = stage.losses
     chosen = among(names, losses.unmounted.keys() - stage.cluster.running, "stopped and unmounted")
     outdated = [name for name in chosen if losses.unmounted[name].is_outdated]
-    # Without witnesses, no node can detect this fault.
-    is_noticed = not outdated or (len(outdated) == 1 and stage.has_witnesses(outdated[0]))
+    # Otherwise, no node can detect this fault.
+    is_noticed = not outdated or (len(outdated) == 1 and stage.would_be_recognized(outdated[0]))
     require(is_noticed or not stage.story.has_limits, "no peer may recognize the older copy")
     for name in chosen:
         volume = losses.unmounted.pop(name)
