@@ -2,6 +2,7 @@
 
 import pytest
 
+from trio_dynomite.testing.sim_cluster import SimCluster
 from trio_dynomite.testing.stories.checker import check
 
 SEEDS = "a1 b1 c1"
@@ -99,3 +100,19 @@ def test_slots_that_a_node_gets_without_a_move_wait_for_a_stopped_replica() -> N
 
     story.then("wait 5; expect-refused a1 NOREPLICAS; restart a1; wait 5; try-read a1")
     story.then("start b1; wait 3; read a1")
+
+
+def test_the_only_replica_waits_if_a_peer_knows_a_later_disk() -> None:
+    cluster = SimCluster.started("a1 a2", storage="disk")
+    key, old = cluster.key_of("a1"), cluster.back_up("a1", is_plain_copy=True)
+    cluster.stop("a1")
+    cluster.start("a1")
+    cluster.wait_settled()
+    assert cluster.ask("a1", f"SET {key} paid") == "OK"
+    cluster.stop("a1")
+
+    cluster.restore("a1", old)
+    cluster.start("a1")
+    cluster.wait(5)
+
+    assert "a1 must start with the former disk" in cluster.ask("a1", f"GET {key}")

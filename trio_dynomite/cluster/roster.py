@@ -97,13 +97,10 @@ class Roster:
         """Return what lets questions to a peer take turns. None if it is far: others would wait long."""
         return None if self.is_far(peer) else Asker(self.copying, arrived)
 
-    def groups_in(self, datacenter: str) -> set[tuple[str, ...]]:
-        """The replicas of each range in a datacenter."""
-        return {part.placement.in_datacenter(datacenter) for part in self.own.ring.ranges}
-
     def groups_of(self, node: Node) -> list[tuple[str, ...]]:
-        """Those of `groups_in` to which a node belongs."""
-        return [names for names in self.groups_in(node.datacenter) if node.name in names]
+        """The replicas of each range of a node, in its datacenter."""
+        groups = {part.placement.in_datacenter(node.datacenter) for part in self.own.ring.ranges}
+        return [names for names in groups if node.name in names]
 
     def are_in_order(self, node_id: int) -> bool:
         """As in `Conflicts`. A peer that has not connected in this run is taken to write like this node."""

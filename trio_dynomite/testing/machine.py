@@ -107,12 +107,12 @@ class Machine:
         if self.storage == "snapshots":
             self._disk.restore(self._snapshot)
 
-    def back_up(self) -> bytes:
+    def back_up(self, *, is_plain_copy: bool = False) -> bytes:
         """Return a copy of the data."""
         if self.node.server is not None:
             return self.node.server.back_up()
         if self.storage != "snapshots":
-            return self._disk.back_up()
+            return self._disk.back_up(is_last=is_plain_copy)
         if self.node.is_up:
             self._snapshot = self._disk.back_up()
         assert self._snapshot is not None, f"{self.node.name} has no snapshot"

@@ -255,9 +255,9 @@ class SimCluster:
             self.wait(0.01)
         return catch_up
 
-    def back_up(self, node: str) -> bytes:
-        """Return a backup of a node."""
-        return self._machines[node].back_up()
+    def back_up(self, node: str, *, is_plain_copy: bool = False) -> bytes:
+        """Return a backup of a node. In a plain copy of a disk, nothing shows that it may be old."""
+        return self._machines[node].back_up(is_plain_copy=is_plain_copy)
 
     def restore(self, node: str, backup: bytes) -> None:
         """Replace the data of a stopped node, or those of a running node's storage server."""

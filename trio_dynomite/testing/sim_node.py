@@ -56,6 +56,7 @@ _ROUNDED_S = 1e-6
 _SCRIPT_LOOK_S = 10.0
 """Seconds that pass between two checks of a script's time."""
 _PAUSE_MAX_S, _TURNS_MAX_S = 0.9, 0.06
+_RECORDED = "cluster.id shows that a cluster exists"
 PEER_PORT = 1
 """The peer port of every node. Their hosts are their names, unless `Simulation.move` gives them others."""
 Turn = Callable[[Callable[[], None]], None]
@@ -229,26 +230,23 @@ class SimNode:
             self.server.on_closed = self._begin_next_run
         if self.disk is not None:
             raw.keeper = self.disk.attach(self.coordinator, simulation.note(self.name))
-        self.coordinator.cluster.detector.on_down, self.coordinator.roster.on_called = (
-            self._on_down,
-            self._on_called,
-        )
-        log = simulation.note(self.name)
-        self.coordinator.cluster.recognition.on_taken = lambda reason: log("node.name_taken", reason=reason)
-        creation = self.coordinator.cluster.creation
-        creation.on_identified = partial(setattr, self, "cluster_id")
-        creation.why_only_by_command = lambda: (
-            "cluster.id shows that a cluster exists" * bool(self.cluster_id)
-        )
-        self._sleeping = set()
-        members = self.coordinator.cluster.members
-        members.discovery.seeds.silent = self.silent = set()
-        members.on_joined = lambda peer: self._connect_later(peer, 0.001)
+        self._watch_cluster()
         store = self.coordinator.store
         if isinstance(store, RemoteStore):
             self.turn(lambda: store.begin(self._open))
         else:
             self.turn(self._open)
+
+    def _watch_cluster(self) -> None:
+        """Do for a new run what the tasks of a process do, and its file `cluster.id`."""
+        cluster, log = self.coordinator.cluster, self.simulation.note(self.name)
+        cluster.detector.on_down, cluster.roster.on_called = self._on_down, self._on_called
+        cluster.recognition.on_taken = lambda reason: log("node.name_taken", reason=reason)
+        cluster.creation.on_identified = partial(setattr, self, "cluster_id")
+        cluster.creation.why_only_by_command = lambda: _RECORDED if self.cluster_id else ""
+        self._sleeping = set()
+        cluster.members.discovery.seeds.silent = self.silent = set()
+        cluster.members.on_joined = lambda peer: self._connect_later(peer, 0.001)
 
     def _listed_with_storage(self) -> set[str]:
         """The nodes of its file that have a disk or a server. Of others, a real node knows nothing."""

@@ -76,7 +76,7 @@ class QuorumCheck:
         self.keep()
 
     def _why_wait(self, connected: Collection[str]) -> str:
-        """Rules 1 and 2, if the `connected` peers were read, too. A single replica has none to ask."""
+        """Rules 1 and 2, if the `connected` peers were read, too."""
         roster, sources = self.roster, self.sources
         if not roster.store.capabilities.is_scannable:
             return ""
@@ -84,10 +84,10 @@ class QuorumCheck:
         read = sources.read.keys() - sources.withheld.keys() | set(connected)
         whole = {name for name in read if sources.read.get(name) or self._is_whole(name, connected)}
         doubtful: set[str] = set()
-        for group in roster.groups_in(roster.node.datacenter) | self._previous_groups():
+        for group in self._groups():
             names = set(group) - sources.forgotten
             unsure = names.intersection([roster.node.name, *roster.peers]) - whole
-            if roster.node.name in names and len(group) > 1 and 2 * len(unsure) > len(names):
+            if 2 * len(unsure) > len(names):
                 doubtful |= unsure
         if doubtful and roster.store.keeps_every_write and self.data_ring.may_predate_moves:
             unconfirmed = self._unconfirmed()  # they may have got these slots since the backups
@@ -97,13 +97,17 @@ class QuorumCheck:
     def _is_whole(self, name: str, connected: Collection[str]) -> bool:
         return name in connected and self.roster.peers[name].counts_for_quorums
 
-    def _previous_groups(self) -> set[tuple[str, ...]]:
-        ring = self.members.epochs.ring_in_switch
-        return (
-            {part.placement.in_datacenter(self.roster.node.datacenter) for part in ring.ranges}
-            if ring
-            else set()
-        )
+    def _groups(self) -> set[tuple[str, ...]]:
+        """The replicas of this node's ranges in its datacenter, also before a switch.
+
+        A single one has nobody to read. It waits only if a peer knows a later disk, and no other
+        datacenter has a copy."""
+        node = self.roster.node
+        rings = filter(None, [self.roster.own.ring, self.members.epochs.ring_in_switch])
+        placements = [part.placement for ring in rings for part in ring.ranges]
+        groups = {one.in_datacenter(node.datacenter) for one in placements}
+        is_last_copy = bool(self.runs.saw_later_run) and all([len(one.all) == 1 for one in placements])
+        return {names for names in groups if node.name in names and (len(names) > 1 or is_last_copy)}
 
     # The ring
 
