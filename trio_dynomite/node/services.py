@@ -206,6 +206,8 @@ async def unless_set(event: trio.Event, work: Callable[[], Awaitable[None]]) -> 
         await event.wait()
         scope.cancel()
 
+    if event.is_set():  # the work would get some steps before the cancellation
+        return
     async with trio.open_nursery() as nursery:
         nursery.start_soon(cancel_when_set, nursery.cancel_scope)
         await work()
