@@ -95,6 +95,60 @@ def test_reads_that_meet_no_writer_lock_nothing(name: str) -> None:
     assert cluster.total("keys_borrowed") == before
 
 
+LARGE = [f"k{number}" for number in range(2100)]
+
+
+@pytest.mark.sampled
+@pytest.mark.parametrize("name", CLUSTERS)
+def test_large_reads_that_meet_writers_show_one_moment_and_lock_nothing(name: str) -> None:
+    cluster = started(**CLUSTERS[name])
+    in_turn: list[list[Command]] = [[f"INCR {key}"] for key in LARGE[::300]]
+    counted = repeat(cluster, cluster.connect("a1"), in_turn, 0)
+    reads = [repeat(cluster, cluster.connect(node), [[["MGET", *LARGE]]], 0) for node in ("a1", "p1")]
+
+    cluster.wait_until(lambda: min(map(len, reads)) > 2 and len(counted) > 2 * len(in_turn))
+
+    for reply in [*reads[0], *reads[1]]:
+        counts = [int(value or 0) for value in reply[::300]]
+        assert counts == sorted(counts, reverse=True)
+        assert counts[0] - counts[-1] <= 1
+    assert counted == [at // len(in_turn) + 1 for at in range(len(counted))]
+    assert cluster.total("keys_borrowed") == 0
+
+
+def test_large_read_locks_nothing_beside_transactions_which_keep_their_order() -> None:
+    cluster = started(nodes=SIX)
+    others = [f"other{number}" for number in range(8)]
+    writes = [[mset(value), mset(value, others), ["MGET", KEYS[0], others[0]]] for value in ("1", "2")]
+    written = repeat(cluster, cluster.connect("b1"), writes, 0)
+    reads = repeat(cluster, cluster.connect("p1"), [[["MGET", *LARGE]]], 0.01)
+
+    cluster.wait_until(lambda: len(reads) > 3 and len(written) > 3)
+
+    assert all([len(set(reply[: len(KEYS)])) == 1 for reply in reads])
+    assert {*map(tuple, written)} == {("1", "1"), ("2", "2")}
+    assert cluster.total("keys_borrowed") < len(LARGE)
+
+
+def test_writes_go_on_in_their_order_when_the_reader_of_their_keys_has_died() -> None:
+    cluster = started(nodes=SIX)
+    counted = repeat(cluster, cluster.connect("a1"), [["INCR k1", "GET k1"]], 0)
+    cluster.delay("p1", SIX, 0.03)
+    cluster.connect("p1").send(["MGET", *LARGE])
+    before = -1
+    while len(counted) > before:
+        before = len(counted)
+        cluster.wait(0.05)
+    cluster.kill("p1")
+    cluster.wait(0.5)
+    assert len(counted) == before, "its key is frozen"
+
+    cluster.wait(1)
+
+    assert len(counted) > before
+    assert counted == [str(at + 1) for at in range(len(counted))]
+
+
 @pytest.mark.parametrize("has_core", [True, False])
 @pytest.mark.parametrize("nodes", ["a1 b1 c1", SIX])
 def test_read_notices_writes_that_restore_the_values(nodes: str, has_core: bool) -> None:

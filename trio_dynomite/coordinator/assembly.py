@@ -35,6 +35,7 @@ from trio_dynomite.coordinator.limits.garbage import EarlyCollection
 from trio_dynomite.coordinator.limits.load import Load
 from trio_dynomite.coordinator.limits.remote_evictions import RemoteEvictions
 from trio_dynomite.coordinator.link_events import LinkEvents
+from trio_dynomite.coordinator.locks.freezes import Freezes
 from trio_dynomite.coordinator.locks.messages import Post
 from trio_dynomite.coordinator.locks.participant import Participant
 from trio_dynomite.coordinator.locks.parts import Locks
@@ -297,8 +298,11 @@ def _add_locks(coordinator: Coordinator) -> None:
     post = Post(
         coordinator.roster, coordinator.table, coordinator.executor, coordinator.sender, coordinator.deadlines
     )
-    recalls = Recalls(post, coordinator.forwarder)
-    txn_coordinator = TxnCoordinator(router, post, coordinator.load, coordinator.disk, coordinator.messages)
+    freezes = Freezes(post)
+    recalls = Recalls(post, coordinator.forwarder, freezes)
+    txn_coordinator = TxnCoordinator(
+        router, post, freezes, coordinator.load, coordinator.disk, coordinator.messages
+    )
     spanning = Spanning(
         router,
         coordinator.roster,
@@ -308,7 +312,7 @@ def _add_locks(coordinator: Coordinator) -> None:
         coordinator.parking,
     )
     participant = coordinator.walker.surveyor.participant = Participant(post, recalls, coordinator.disk)
-    router.locks = Locks(spanning, txn_coordinator, participant, recalls)
+    router.locks = Locks(spanning, txn_coordinator, participant, recalls, freezes)
     coordinator.own.flags |= Ability.KEY_LOCKS | Ability.EXCERPTS
     coordinator.calls.locked_among = recalls.locked_among
     coordinator.quorums.on_lock = recalls.read_again

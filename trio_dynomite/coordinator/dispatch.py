@@ -240,4 +240,10 @@ class Dispatcher:
 
     def are_free(self, keys: list[bytes]) -> bool:
         """As in `Router`."""
-        return self.locks is None or self.locks.recalls.are_free(keys)
+        locks = self.locks
+        return locks is None or (locks.recalls.are_free(keys) and not locks.freezes.has_any(keys))
+
+    def freeze(self, parts: dict[ReplicaSet, list[bytes]], then: Callable[[], None]) -> Callable[[], None]:
+        """As in `Router`."""
+        assert self.locks is not None
+        return self.locks.freezes.ask(self.table.of_key(self.locks.spanning.commit_log), parts, then)

@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.commands.spec import CommandSpec
     from trio_dynomite.coordinator.forwarding.forward import Forward, Forwarder
+    from trio_dynomite.coordinator.locks.freezes import Freezes
     from trio_dynomite.coordinator.locks.messages import Post
     from trio_dynomite.coordinator.requests.lanes import Lane
     from trio_dynomite.coordinator.requests.request import Caller
@@ -63,6 +64,7 @@ class Recalls:
 
     post: Post
     forwarder: Forwarder
+    freezes: Freezes
     locks: dict[bytes, float] = field(init=False)
     """For each locked key, when its lock was last written here."""
     prefix: bytes = field(init=False)
@@ -122,6 +124,10 @@ class Recalls:
     def holds(self, replica_set: ReplicaSet, spec: CommandSpec, args: list[bytes], caller: Caller) -> bool:
         """Whether a command that would run here now must wait. If so, its reply comes later."""
         keys = spec.all_keys(self.post.roster.keyspace, args)
+        if spec.write and replica_set.is_ready and self.freezes.has_any(keys):
+            request = self.forwarder.hold(replica_set, spec, args, caller, goes_first=True)
+            self.freezes.waiting.append(request.resume)
+            return True
         if self.are_free(keys):
             return False
         of_key = self.post.table.of_key

@@ -54,6 +54,7 @@ if TYPE_CHECKING:
     from trio_dynomite.commands.spec import CommandSpec
     from trio_dynomite.coordinator.limits.full_disk import FullDisk
     from trio_dynomite.coordinator.limits.load import Load
+    from trio_dynomite.coordinator.locks.freezes import Freezes
     from trio_dynomite.coordinator.locks.messages import Post
     from trio_dynomite.coordinator.replication.messages import HeldMessages
     from trio_dynomite.coordinator.requests.request import Caller
@@ -277,12 +278,15 @@ class TxnCoordinator:
 
     router: Router
     post: Post
+    freezes: Freezes
     load: Load
     disk: FullDisk
     messages: HeldMessages
     ledger: Ledger | None = None
     """Its locks, while this node is the ready primary of the commit log."""
     _queue: list[Job | Recalled] = field(factory=list)
+    _frozen: set[bytes] = field(factory=set)
+    """The names of the requests that wait for the end of a freeze."""
     _numbers: int = 0
     _window: int = WINDOW
     """The share of each request that collects keys."""
@@ -317,11 +321,19 @@ class TxnCoordinator:
         job.deadline_s = deadlines.within(job.until_ms, turn, job.deadline_s)
         job.since_s, job.extents = turn.mono_s, extents_of(inner, inner_args)
         job.begin(self.load, deadlines, turn.mono_s)
-        self._queue.append(job)
-        if self.ledger is not None and len(keys) <= WINDOW:
-            self.ledger.expect(keys, job.extents)
-        self.wake()
+        if self.freezes.has_any(keys) or job.after in self._frozen:
+            self._frozen.add(job.name)
+            self.freezes.waiting.append(partial(self._add, job))
+        else:
+            self._add(job)
         return None
+
+    def _add(self, job: Job) -> None:
+        self._frozen.discard(job.name)
+        self._queue.append(job)
+        if self.ledger is not None and len(job.keys) <= WINDOW:
+            self.ledger.expect(job.keys, job.extents)
+        self.wake()
 
     def _why_not(self, keys: Iterable[bytes], level: Level) -> bytes | None:
         """Return the error if the commit log or some keys have too few replicas."""

@@ -4,6 +4,8 @@ All reads run twice, each with the digest of its records, and the second round b
 ended. A quorum read waits for locked keys, and sees all that was committed before it began. A write changes
 the digest, even if it restores the value or deletes a key again. So if both rounds agree, all records were
 current between them, whichever nodes have answered. Otherwise, the transaction coordinator runs the reads.
+Its locks cost a write for each key, so a large read first tries again while its keys are frozen
+(`locks/freezes.py`).
 
 `forwarding/joint_reads.py` does the same for the native core.
 
@@ -40,6 +42,10 @@ _NO_DIGEST = (CROSS_SLOT, b"-ERR unknown command")
 """The ring has changed, or the node is of 0.5.0."""
 _WORDS_AT_ONCE = 2000
 """After a large write, more keys could not be unlocked within the timeout of one read."""
+_LOCKS_MAX = 500
+"""A read of more keys freezes them."""
+_FROZEN_ROUNDS = 4
+"""The first ones may still meet writes that were under way."""
 
 
 @define(eq=False)
@@ -61,6 +67,8 @@ class DoubleRead:
     _replies: list[bytes] = field(factory=list, init=False)
     """Those of the reads that this round has begun."""
     _missing: int = field(default=0, init=False)
+    _thaw: Callable[[], None] | None = field(default=None, init=False)
+    _frozen_rounds: int = field(default=0, init=False)
 
     def start(self) -> None:
         """Run a round."""
@@ -102,20 +110,37 @@ class DoubleRead:
 
     def _end_round(self, replies: list[bytes]) -> None:
         errors = [reply for reply in replies if is_error(reply)]
-        if failures := [error for error in errors if not error.startswith(_NO_DIGEST)]:
-            self._answer(failures[0])
-        elif not errors and self._first is None:
-            self._first = replies
+        failures = [error for error in errors if not error.startswith(_NO_DIGEST)]
+        first, self._first = self._first, replies
+        self._frozen_rounds += self._thaw is not None
+        may_go_on = not errors and replies != first
+        if may_go_on and (first is None or 0 < self._frozen_rounds < _FROZEN_ROUNDS):
             self.start()
-        elif replies == self._first:
-            self.then([without_digest(reply) for reply in replies])
+        elif may_go_on and self._thaw is None and self.router.may_lock and len(self._keys) > _LOCKS_MAX:
+            self._freeze()
         else:
-            self._lock()
+            if self._thaw is not None:
+                self._thaw()
+            if failures:
+                self._answer(failures[0])
+            elif replies == first:
+                self.then([without_digest(reply) for reply in replies])
+            else:
+                self._lock()
+
+    @property
+    def _keys(self) -> list[bytes]:
+        return [*{key: None for _, read in self.reads for key in WITH_DIGEST.keys([b"", *read])}]
+
+    def _freeze(self) -> None:
+        parts: dict[ReplicaSet, list[bytes]] = {}
+        for replica_set, read in self.reads:
+            parts.setdefault(replica_set, []).extend(WITH_DIGEST.keys([b"", *read]))
+        self._thaw = self.router.freeze(parts, self.start)
 
     def _lock(self) -> None:
         """Run the reads as a transaction. That sees only what the primaries of this datacenter have."""
-        router, reads = self.router, [read for _, read in self.reads]
-        keys = [*{key: None for read in reads for key in WITH_DIGEST.keys([b"", *read])}]
+        router, reads, keys = self.router, [read for _, read in self.reads], self._keys
         args = [TRANSACTION.name.encode(), pack_transaction([], [*reads]), *keys]
         waiter = ReplyTo(self._answer)
         request = Request(TRANSACTION, args, self.level, self.level, self.resp, NO_LANES, waiter)
