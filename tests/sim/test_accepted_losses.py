@@ -81,3 +81,32 @@ def test_disks_that_were_given_up_are_refused_and_no_quorum(returning: str, seed
     story.then(f"kill {returning}; wipe {returning}; start {returning}; wait 5")
     accept_loss(story, "c1")
     story.then("settle")
+
+
+def force(story: Outcome, at: str, name: str) -> str:
+    return str(story.stage.cluster.admin(at, "/api/forget", node=name, force=True).get("error", ""))
+
+
+def test_nodes_that_were_removed_by_force_overwrite_nothing_when_they_return_together() -> None:
+    story = check("kill b1 c1; wait 2; end", seeds=SEEDS, has_defaults=True)
+    cluster = story.stage.cluster
+    assert [force(story, "a1", name) for name in ("b1", "c1")] == ["", ""]
+    assert cluster.ask("a1", "SET lock first NX") == "OK"
+    story.then("stop a1; start b1 c1; wait 5")
+    assert cluster.ask("b1", "SET lock second NX") == "OK", "they cannot know"
+
+    story.then("start a1; wait 8")
+
+    assert cluster.ask("a1", "GET lock") == "first"
+    assert cluster.ask("b1", "GET lock").startswith("NOREPLICAS")
+
+
+def test_a_forced_removal_gives_up_no_disk_of_another_member() -> None:
+    steps = "kill b1; wait 2; write a1; kill a1 c1; unmount a1; start a1 b1; wait 5; end"
+    story = check(steps, seeds=SEEDS, has_defaults=True)
+
+    assert "a1 must start with the former disk" in force(story, "b1", "c1")
+
+    story.then("stop a1; mount a1; start a1; wait 4")
+    assert not force(story, "b1", "c1")
+    story.then("read b1")

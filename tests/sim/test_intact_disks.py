@@ -10,6 +10,15 @@ def test_volumes_that_are_mounted_again_need_no_operator(names):
     check(f"write; stop; unmount {names}; start; wait 4; stop {names}; mount; start; wait 4; read a1")
 
 
+def test_volumes_can_be_mounted_again_one_at_a_time():
+    steps = """
+        write; stop b1 c1; unmount b1 c1; start; wait 4; stop b1; mount b1; start; wait 4
+        stop c1; mount c1; start; expect-ready c1; read c1
+    """
+
+    check(steps, has_defaults=True)
+
+
 def test_volume_that_is_mounted_again_heals_a_wiped_replica():
     check("write; stop b1 c1; wipe b1; unmount c1; start; wait 4; stop c1; mount; start; wait 4; read b1")
 

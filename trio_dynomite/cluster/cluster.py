@@ -99,7 +99,7 @@ class Cluster:
         roster, members, sources = self.roster, self.members, self.sources
         runs, epochs, keep = self.runs, members.epochs, self.keep
         who, data = (roster, self.identity, members), (self.data_ring, sources)
-        self.losses = losses = Losses(roster, self.detector, sources)
+        self.losses = losses = Losses(roster, self.detector, sources, runs, keep)
         self.syncs = Syncs(
             roster, sources, self.horizons, lambda: epochs.knows_previous_owners, epochs.previous_slots
         )

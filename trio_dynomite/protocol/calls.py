@@ -598,6 +598,14 @@ class AcceptLoss(NodeCall):
     name = b"accept loss"
 
 
+class GiveUpDisk(NodeCall):
+    """Tells that an operator removes a member by force, at this time."""
+
+    name = b"give up disk"
+    member: str
+    now_ms: int
+
+
 class Founder(Fields):
     """Answers `AskFounder` (`cluster/bootstrap/creation.py`)."""
 

@@ -30,8 +30,8 @@ from trio_dynomite.model import Node, NodeState
 from trio_dynomite.protocol.messages import TAKEN, Claim, Expectation, Refuse
 
 GIVEN_UP = (
-    "its data is from before `accept-loss`, or a restore of most replicas: move the directory away and"
-    " start the node empty. You can `import` keys from that directory"
+    "its data is from before `accept-loss`, `remove --force`, or a restore of most replicas: move the"
+    " directory away and start the node empty. You can `import` keys from that directory"
 )
 _FOREIGN_S = 60.0
 """A refused node that has not called for this time has stopped."""

@@ -44,7 +44,7 @@ class Runs:
     """For peers that have gone back in time: when a run began that this node has met, and their data does not
     know. It is stored, because a peer may crash before it has noted that."""
     _given_up_ms: dict[str, int] = field(factory=dict)
-    """The `gave_up_ms` of peers."""
+    """The `gave_up_ms` of peers, and when former members were removed by force."""
 
     def begin(self, stored: Mapping[str, Any], now_ms: int, *, is_own: bool) -> None:
         """Add this run. It begins after the earlier ones, whatever the clock says."""
@@ -58,17 +58,14 @@ class Runs:
 
     def stored(self, peers: Collection[str]) -> dict[str, Any]:
         """The runs of this node and these peers, in the form that `begin` reads."""
-        of_peers = {
-            "peers_started_ms": self._met_ms,
-            "peers_lost_ms": self._lost_ms,
-            "peers_gave_up_ms": self._given_up_ms,
-        }
+        of_peers = {"peers_started_ms": self._met_ms, "peers_lost_ms": self._lost_ms}
         stored = {key: {name: ms[name] for name in peers if name in ms} for key, ms in of_peers.items()}
-        return stored | {"runs_ms": self._runs_ms, "gave_up_ms": self.gave_up_ms}
+        own = {"runs_ms": self._runs_ms, "gave_up_ms": self.gave_up_ms}
+        return stored | own | {"peers_gave_up_ms": dict(self._given_up_ms)}
 
     def forget(self, name: str) -> None:
         """Forget the runs under a name, which a new member has now."""
-        for times_ms in (self._met_ms, self._lost_ms, self._given_up_ms):
+        for times_ms in (self._met_ms, self._lost_ms):
             times_ms.pop(name, None)
         self.were_recovering.discard(name)
         self.saw_later_run.discard(name)
@@ -78,6 +75,11 @@ class Runs:
         self._runs_ms = self._runs_ms[-1:]
         if gives_disk_up:
             self.gave_up_ms = self._runs_ms[-1]
+
+    def give_up(self, name: str, ms: int) -> None:
+        """Note that a member's data from before this time cannot return."""
+        if ms > self._given_up_ms.get(name, 0):
+            self._given_up_ms[name] = ms
 
     def was_given_up(self, name: str, history: History | None) -> bool:
         """Whether a peer runs with data from before an operator gave its disk up."""
@@ -99,9 +101,10 @@ class Runs:
                 self._lost_ms[name] = max(lost)
             if not history.is_other_disk:  # or the member's own disk would seem old when it is mounted again
                 self._met_ms[name] = runs_ms[-1]
-        if history.gave_up_ms > self._given_up_ms.get(name, 0):
-            self._given_up_ms[name] = history.gave_up_ms
+        self.give_up(name, history.gave_up_ms)
         if history.is_behind or name in self._lost_ms:
             self.were_recovering.add(name)
+        elif len(history.runs_ms) > 1:  # it has not recovered, but is back with a disk that lacks nothing
+            self.were_recovering.discard(name)
         if history.saw_later_run:
             self.saw_later_run.add(name)

@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING
 from attrs import define, field
 from msgspec.structs import replace
 
+from trio_dynomite.cluster.bootstrap.losses import Losses
 from trio_dynomite.cluster.map.members import Members
 from trio_dynomite.coordinator.moves.last_copy import LastCopy
 from trio_dynomite.coordinator.moves.proposals import Proposal
@@ -54,6 +55,7 @@ class LostNodes:
 
     roster: Roster
     members: Members
+    losses: Losses
     last_copy: LastCopy
     proposals: Proposals
     waiting: list[tuple[str, float, Done]] = field(factory=list)
@@ -68,13 +70,12 @@ class LostNodes:
         roster, admission, base = self.roster, self.members.admission, self.members.cluster_map
         needed = self.last_copy.why_needed(name)
         voters = self.proposals.voting.voters(base)
-        if refusal := admission.why_keep(name):
+        if refusal := admission.why_keep(name) or self._why_not_lose(name, needed, accepts_loss):
             done(refusal)
-        elif needed and not accepts_loss:
-            done(f"{needed}, or add FORCE to risk losing them")
-        elif not (
-            name in roster.peers and base.share(name) and self._may_decide({*voters} - {name}, answers)
-        ):
+            return
+        if accepts_loss and (needed or self._lacks_quorum_without(name)):
+            done = partial(self._give_up_disk, name, done)
+        if not (name in roster.peers and base.share(name) and self._may_decide({*voters} - {name}, answers)):
             admission.forget(name, done)
         elif not is_majority(answers, voters):
             force(roster, self.members, [name], self._without(name, self.members.epochs.draft()))
@@ -84,6 +85,22 @@ class LostNodes:
             self._propose(name, partial(self._without, name), done)
         else:
             self._propose(name, lambda cluster_map: changes.lose(cluster_map, name, answers), done)
+
+    def _why_not_lose(self, name: str, needed: str, accepts_loss: bool) -> str:
+        if needed and not accepts_loss:
+            return f"{needed}, or add FORCE to risk losing them"
+        return needed and self.losses.why_not_force(self.roster.peers[name])
+
+    def _lacks_quorum_without(self, name: str) -> bool:
+        """If so, the replicas that are down could be a quorum of their own when they return."""
+        peer, running = self.roster.peers.get(name), self.roster.running()
+        groups = () if peer is None else self.roster.groups_of(peer.node)
+        return not all([is_majority(running, names) for names in groups])
+
+    def _give_up_disk(self, name: str, done: Done, refusal: str | None) -> None:
+        if refusal is None:
+            self.losses.give_up_disk(name)
+        done(refusal)
 
     def _may_decide(self, other_voters: Collection[str], answers: Mapping[str, Progress]) -> bool:
         """Whether rule 4 allows an epoch."""

@@ -82,7 +82,7 @@ class Moves:
         self.voting = Voting(roster, cluster.members)
         self.proposals = Proposals(roster, members, self.voting, self.progress)
         self.from_file = FromFile(roster, members, cluster.losses, self.last_copy, self.proposals)
-        self.lost = LostNodes(roster, members, self.last_copy, self.proposals)
+        self.lost = LostNodes(roster, members, cluster.losses, self.last_copy, self.proposals)
         roster.broadcasts.listen(AskProgress, lambda call: self.progress())
 
     @property
