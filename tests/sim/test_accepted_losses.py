@@ -99,6 +99,7 @@ def test_nodes_that_were_removed_by_force_overwrite_nothing_when_they_return_tog
 
     assert cluster.ask("a1", "GET lock") == "first"
     assert cluster.ask("b1", "GET lock").startswith("NOREPLICAS")
+    assert GIVEN_UP in cluster.why_not_ready("b1")
 
 
 def test_a_forced_removal_gives_up_no_disk_of_another_member() -> None:

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 from trio_dynomite.admin.endpoint import Endpoint
 from trio_dynomite.admin.permission import may_read
 from trio_dynomite.admin.replies import json_reply
+from trio_dynomite.cluster.bootstrap.recognition import GIVEN_UP
 from trio_dynomite.membership.seeds import joined
 from trio_dynomite.model import NodeState
 from trio_dynomite.topology.steps import why_incomplete
@@ -72,6 +73,10 @@ def why_not_ready(coordinator: Coordinator) -> str:
     state = coordinator.own.state
     if coordinator.roster.settings.is_proxy:
         return _why_proxy_is_not_ready(coordinator.roster)
+    if knowing := [
+        name for name, one in coordinator.roster.peers.items() if one.identity.refusal == GIVEN_UP
+    ]:
+        return f"refused by {min(knowing)}: {GIVEN_UP}"
     if state is NodeState.NORMAL and coordinator.moves.from_file.is_waiting:
         return coordinator.cluster.initial_sync.waits_for or _why_no_tokens(coordinator)
     if state is NodeState.NORMAL and coordinator.moves.awaits_rack:

@@ -8,7 +8,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection
 
 from attrs import define
 
@@ -102,7 +102,7 @@ class Obstacles:
         holders = {self.roster.node.name, *part.replicas, *self.sources.possible_owners}
         return self._why_unread(holders) or self._why_others_lack(part, read)
 
-    def _why_unread(self, names: Iterable[str]) -> str:
+    def _why_unread(self, names: Collection[str]) -> str:
         return self.losses.why_wait(names, lambda name: name not in self.sources.read)
 
     def _was_swapped(self) -> bool:
