@@ -67,6 +67,11 @@ def test_a_node_in_memory_that_starts_first_founds_the_cluster_with_the_disks(se
     check(steps, racks={"b": "memory"}, seeds=seeds, is_cold=True)
 
 
+def test_a_node_in_memory_that_has_been_beside_disks_does_not_begin_as_a_cache() -> None:
+    steps = f"write; stop {NODES}; unmount {NODES}; start a1; wait 6; expect-waiting a1 cluster.id"
+    check(steps, racks={"a": "memory"}, seeds=NODES)
+
+
 @with_both_files
 def test_nodes_without_their_data_create_a_cluster_only_by_command(seeds: str | None) -> None:
     cluster = unmounted(seeds)

@@ -169,6 +169,7 @@ class Cluster:
         if roster.own.state is NodeState.NORMAL:
             if not roster.has_served:
                 self.choices.choose()
+                self.creation.record()  # a node in memory may only now know that others keep data
             roster.has_served = True
             roster.store.keep_partitioner()
             self.timekeeper.advance_clock()

@@ -175,6 +175,7 @@ class NodeProcess:
         coordinator.cluster.creation.why_only_by_command = self._why_only_by_command
         if (record := self.record) is not None:
             coordinator.cluster.creation.on_identified = record.keep
+            coordinator.cluster.creation.is_recorded = record.exists
             server.troubles.reasons["cluster_unrecorded"] = lambda: record.failure
         self._make_gossip()
         observer = Observer(self.server, self._turn, _platform(self.name))

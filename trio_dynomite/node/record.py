@@ -35,6 +35,13 @@ class Record:
     failure: str = ""
     """Why it was not written, if an operator should mend that."""
 
+    def exists(self) -> bool:
+        """Whether the cluster is recorded. A file that cannot be read may say so."""
+        try:
+            return self.name in self._read()
+        except (OSError, ValueError):
+            return True
+
     def objection(self) -> str:
         """Why this machine cannot tell that there was no such cluster before; "" if it can."""
         try:

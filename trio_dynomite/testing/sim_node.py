@@ -243,6 +243,7 @@ class SimNode:
         cluster.detector.on_down, cluster.roster.on_called = self._on_down, self._on_called
         cluster.recognition.on_taken = lambda reason: log("node.name_taken", reason=reason)
         cluster.creation.on_identified = partial(setattr, self, "cluster_id")
+        cluster.creation.is_recorded = lambda: bool(self.cluster_id)
         cluster.creation.why_only_by_command = lambda: _RECORDED if self.cluster_id else ""
         self._sleeping = set()
         cluster.members.discovery.seeds.silent = self.silent = set()

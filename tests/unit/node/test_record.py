@@ -19,8 +19,9 @@ def test_it_is_named_after_its_configuration(file: str, name: str) -> None:
 
 
 def test_it_objects_for_as_long_as_it_exists(record: Record) -> None:
-    assert record.objection() == ""
+    assert (record.objection(), record.exists()) == ("", False)
     record.keep(0xAB)
+    assert record.exists()
     assert record.path.read_text() == "00000000000000ab shop\n"
     assert record.objection().startswith(f"{record.path} shows that a cluster exists")
     record.path.unlink()

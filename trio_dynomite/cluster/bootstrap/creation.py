@@ -50,7 +50,9 @@ class Creation:
     why_only_by_command: Callable[[], str] = lambda: ""
     """Why this machine cannot tell that there was no cluster before; "" if it can."""
     on_identified: Callable[[int], None] = lambda cluster: None
-    """Called with the cluster's id on a node that keeps data, to record it apart from that data."""
+    """Called with the id of a cluster that keeps data, to record it apart from that data."""
+    is_recorded: Callable[[], bool] = lambda: False
+    """Whether this machine has such a record."""
     _refusal: str = ""
     """Why the last attempt has failed."""
     _is_asking: bool = False
@@ -76,7 +78,7 @@ class Creation:
 
     def record(self) -> None:
         """Let the machine know that the cluster exists."""
-        if self.identity.founders and self._keeps_data:
+        if self.identity.founders and not self.is_cache:
             self.on_identified(self.identity.cluster)
 
     # What this node can tell
@@ -110,6 +112,8 @@ class Creation:
         answering = [peer for peer in self.roster.peers.values() if peer.is_up]
         if absent and not (self.is_cache and discovery.may_go_on_with(len(answering))):
             return f"no answer has come from {', '.join(absent)}"
+        if absent and self.is_recorded():  # a node in memory has forgotten the engines of its seeds
+            return f"no answer has come from {', '.join(absent)}, and `cluster.id` shows that nodes keep data"
         return "a running cluster may yet call" if discovery.may_be_called else ""
 
     def _why_not_by_itself(self) -> str:
