@@ -23,10 +23,16 @@ x-node: &node
     secret: { condition: service_completed_successfully }
 
 services:
-  # Makes the peer secret once. At /data, its volume gets the image's user as its owner.
+  # Makes the peer secret and the admin token once. At /data, its volume gets the image's user as its owner.
   secret:
     <<: *image
-    entrypoint: [sh, -c, "test -s cluster.secret || (umask 077; head -c 32 /dev/urandom | base64 > cluster.secret)"]
+    entrypoint:
+      - sh
+      - -c
+      - |
+        umask 077
+        test -s cluster.secret || head -c 32 /dev/urandom | base64 > cluster.secret
+        test -s cluster.token || head -c 32 /dev/urandom | base64 > cluster.token
     network_mode: none
     volumes: ["secret:/data", "config:/etc/trio-dynomite"] # else the nodes would race to fill the second one
   node1:

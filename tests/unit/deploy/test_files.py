@@ -92,12 +92,14 @@ def compose_settings(tmp_path: Path) -> Settings:
     return load(tmp_path / "racks.toml", {})
 
 
-def test_compose_makes_a_private_peer_secret_once(compose_settings: Settings, tmp_path: Path) -> None:
+def test_compose_makes_its_private_secrets_once(compose_settings: Settings, tmp_path: Path) -> None:
     services = yaml.safe_load(text(CONTAINER / "compose.yaml"))["services"]
     subprocess.run(services.pop("secret")["entrypoint"], cwd=tmp_path, check=True)
 
-    assert load(tmp_path / "racks.toml", {}).peers.secret == compose_settings.peers.secret
-    assert (tmp_path / "cluster.secret").stat().st_mode & 0o777 == 0o600
+    again = load(tmp_path / "racks.toml", {})
+    assert again.peers.secret == compose_settings.peers.secret
+    assert again.admin.token == compose_settings.admin.token != again.peers.secret
+    assert [path.stat().st_mode & 0o777 for path in tmp_path.glob("cluster.*")] == [0o600, 0o600]
     for node in services.values():
         assert node["depends_on"] == {"secret": {"condition": "service_completed_successfully"}}
         assert node["volumes"][:-1] == services["node1"]["volumes"][:-1]
