@@ -146,9 +146,11 @@ class InitialSync:
         roster, own, data_ring = self.roster, self.roster.own, self.data_ring
         own.data, self.waits_for = own.data.completed(), ""
         missing, before = data_ring.missing(own.ring), data_ring.ring
-        # A cache has no other disk: it has lost writes only if a peer knows an earlier run.
-        is_first = self.identity.is_founder or self.creation.is_cache
-        if is_first if before is None else missing and self._is_first_in_move:
+        if before is None:  # a cache has no other disk: it has lost writes only if a peer knows a former run
+            is_first = self.identity.is_founder or self.creation.is_cache
+        else:
+            is_first = bool(missing) and self._is_first_in_move
+        if is_first:
             own.data = own.data.on_disk(is_other=own.data.is_other_disk and own.data.is_recovering)
         elif missing or (before is None and self.members.epochs.previous_slots()):
             own.data = own.data.lost_writes()
