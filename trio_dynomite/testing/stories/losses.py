@@ -68,6 +68,8 @@ class Losses:
     """The replicas of each range in each datacenter, when the cluster has last settled."""
     is_given_up: bool = False
     """Whether an operator has ever accepted a loss, or most replicas have lost data."""
+    unreached: set[str] = field(factory=set)
+    """The nodes whose data an operator's last command has given up."""
     constants_written: float = inf
 
     @property
@@ -105,6 +107,7 @@ class Losses:
     def note_settled(self, members: Collection[str]) -> None:
         """Note that all members have all data."""
         self.of.clear()
+        self.unreached.clear()
         firsts = {datacenter_of(name): name for name in members}.values()
         self.groups = {
             frozenset(self.cluster.replicas(name, str(at))) for name in firsts for at in range(_PROBES)
@@ -128,6 +131,6 @@ class Losses:
         disks = list(map(self.on, reached))
         for item in self.clients.items:
             item.keep_only(disks)
-        self.is_given_up = True
+        self.is_given_up, self.unreached = True, set(self.cluster.nodes) - set(reached)
         for name in self.unmounted.keys() & reached:
             self.unmounted[name].is_outdated = True

@@ -27,8 +27,8 @@ _GAPS_S = (0, 0, 0, 0, 0.05, 0.3, 1.5, 4)
 """Between two starts."""
 _FOUNDING_S = 5.0
 """A new cluster in memory with seeds gets its id within this time."""
-_REFUSALS = (GIVEN_UP, "they are two")
-"""Of data that was given up. If that was all data, the cluster has another id."""
+_TWO_CLUSTERS = "they are two"
+"""If all data was given up, the cluster has another id."""
 _INCIDENTS = ("requests_fail", "writes_discarded", "disk_lost_data", "server_lost_data")
 _HARMLESS = (*_INCIDENTS, "seeds_unmet", "seeds_silent", "loss_accepted")
 """Warnings that tell of the past, or of a file that could be better."""
@@ -119,19 +119,37 @@ def _in_any_order(stage: Stage, names: list[str]) -> list[str]:
 def _operate(stage: Stage) -> None:
     """Do what the manual says after a loss, as far as the faults of the story justify that."""
     cluster, losses = stage.cluster, stage.losses
-    older = [name for name in stage.members if name in losses.of and losses.of[name].taken]
-    if losses.is_given_up and (refused := [name for name in older if _says(stage, name, *_REFUSALS)]):
+    if refused := _given_up_and_refused(stage):
         _note(stage, f"wipe {' '.join(refused)}")
         actions.stop(stage, *refused)
         faults.wipe(stage, *refused)
         stage.start(refused)
-    elif _may_need_operator(stage) and (name := _asks_for_command(stage)):
+    elif _may_need_operator(stage) and (name := _asks_for(stage, "accept-loss")):
         blank = [name for name, loss in losses.of.items() if loss.is_blank and name in stage.members]
         ready = [name for name in blank if not cluster.why_not_ready(name)]
         if ready and stage.level("write") != requests.ONE:
             raise BrokenPromiseError("ready", f"{' '.join(ready)} lost data, and is ready while keys wait")
         _note(stage, f"accept-loss {name}")
         actions.accept_loss(stage, name)
+    elif _may_need_operator(stage) and (name := _asks_for(stage, "create")):
+        _note(stage, f"create {name}")
+        actions.create(stage, name)
+    elif stage.strangers.seeds is not None and stage.serving:
+        _remove_again(stage, stage.serving[0])
+
+
+def _given_up_and_refused(stage: Stage) -> list[str]:
+    losses = stage.losses
+    older = [name for name in stage.members if name in losses.of and losses.of[name].taken]
+    refused = [name for name in older if losses.is_given_up and _says(stage, name, GIVEN_UP, _TWO_CLUSTERS)]
+    unreached = [name for name in stage.members if name in losses.unreached]
+    return refused or [name for name in unreached if _says(stage, name, _TWO_CLUSTERS)]
+
+
+def _remove_again(stage: Stage, at: str) -> None:
+    for name in sorted(stage.unknown_removals.intersection(stage.cluster.ring_of(at))):
+        _note(stage, f"forget {name}")
+        stage.cluster.admin(at, "/api/forget", node=name, within_s=_RESTART_S)
 
 
 def _note(stage: Stage, step: str) -> None:
@@ -154,10 +172,10 @@ def _may_need_operator(stage: Stage) -> bool:
     return any([2 * len(racks & stage.losses.racks) > len(racks) for racks in rings])
 
 
-def _asks_for_command(stage: Stage) -> str:
+def _asks_for(stage: Stage, command: str) -> str:
     """A member whose `status` names the command, or ""."""
     names = sorted(stage.members, key=lambda name: name not in stage.losses.of)
-    return next((name for name in names if _says(stage, name, "trio-dynomite accept-loss")), "")
+    return next((name for name in names if _says(stage, name, f"trio-dynomite {command}")), "")
 
 
 def _says(stage: Stage, name: str, *texts: str) -> bool:
@@ -204,7 +222,7 @@ def _note_settled(stage: Stage) -> None:
     if mistakes := mistakes_in(stage.cluster.log, "name_taken"):
         raise BrokenPromiseError("logged", mistakes[0])
     stage.settled_members, stage.settled_changes = list(stage.members), stage.changes
-    for names in (stage.leaving, stage.wiped, stage.strangers.names):
+    for names in (stage.leaving, stage.wiped, stage.strangers.names, stage.unknown_removals):
         names.clear()
     stage.losses.note_settled(stage.members)
     firsts = {datacenter_of(name): name for name in reversed(stage.members)}.values()

@@ -73,6 +73,8 @@ class Stage:
     """How often an operator has changed the ring."""
     settled_changes: int = 0
     """The same when the cluster has last settled, or when the oldest restored backup was made."""
+    unknown_removals: set[str] = field(factory=set)
+    """Former members, whose removal may be in none of the backups that all nodes have returned to."""
     backups: dict[str, dict[str, Backup]] = field(factory=dict)
     """By their label, and by node."""
     snapshots: dict[str, Loss] = field(factory=dict)

@@ -89,6 +89,8 @@ def restore(stage: Stage, label: Label, *names: Node) -> None:
         stage.settled_changes = min(stage.settled_changes, made[name].changes)
         stage.drained.discard(name)
         stage.lose(name, made[name].loss)
+    if stage.losses.of.keys() >= set(stage.members):
+        stage.unknown_removals = stage.storages.keys() - set(stage.members)
 
 
 def value_of(text: str) -> Any:
@@ -212,6 +214,15 @@ def accept_loss(stage: Stage, name: Node) -> None:
     stage.cluster.admin(name, "/api/accept-loss", within_s=_OPERATOR_S)
 
 
+def create(stage: Stage, name: Node) -> None:
+    """Run `trio-dynomite create` at a node. If it succeeds, that excuses what no running node has."""
+    among([name], stage.healthy, "healthy")
+    if stage.cluster.admin(name, "/api/create", within_s=_OPERATOR_S).get("created"):
+        stage.losses.accept(stage.healthy)
+        for lost in stage.losses.of:  # they were empty, also if only the power had failed
+            stage.losses.of[lost] = BLANK
+
+
 def change_storage(stage: Stage, name: Node, storage: Storage, how: Literal["", "in-place"] = "") -> None:
     """As `wipe`, and give the node another kind of storage. With `in-place`, its directory stays."""
     require(name not in stage.losses.unmounted, "it is not mounted")
@@ -222,5 +233,5 @@ def change_storage(stage: Stage, name: Node, storage: Storage, how: Literal["", 
 
 ACTIONS = (
     *(start, stop, restart, drain, undrain, backup, restore, set_, edit, add, remove, rebalance, forget),
-    *(move, change_storage, start_other_cluster, allow_loss, accept_loss),
+    *(move, change_storage, start_other_cluster, allow_loss, accept_loss, create),
 )
