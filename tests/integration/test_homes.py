@@ -67,7 +67,10 @@ def test_the_advice_leads_from_lost_writes_to_a_home(cluster, operator) -> None:
     code, homes = operator(east, *words)
 
     assert (code, words) == (0, ["home", "west", "--prefix=jobs:"])
-    assert homes["rules"] == [{"prefix": "jobs:", "database": None, "home": "west", "target": "west"}]
+    assert homes["rules"] == [
+        {"prefix": "jobs:", "database": None, "home": "west", "target": "west"},
+        {"prefix": None, "database": None, "home": "none", "target": "none"},
+    ]
     assert [node.command("RPUSH", "jobs:new", "exact") for node in cluster] == [1, 2, 3, 4, 5, 6]
     assert problem(west, "writes_discarded")["arguments"] == []
 
@@ -75,7 +78,7 @@ def test_the_advice_leads_from_lost_writes_to_a_home(cluster, operator) -> None:
     assert (code, "--from west" in said) == (1, True)
     assert operator(west, "home", "north")[1].endswith("must be 'east', 'west' or 'none', not 'north'")
     assert operator(west, "home", "--remove", "--prefix", "job")[1].endswith("there is no such rule")
-    assert len(operator(west, "home", "--remove", "--prefix", "jobs:")[1]["rules"]) == 1
+    assert operator(west, "home", "--remove", "--prefix", "jobs:")[1]["rules"] == homes["rules"][1:]
 
 
 @pytest.mark.thorough
