@@ -140,12 +140,16 @@ class ClusterBackups:
             with trio.move_on_after(0 if self._waiting else math.inf if address is None else _LOOK_S):
                 await self._is_wanted.wait()
 
+    def _followed_schedule(self) -> Schedule:
+        self.schedule = self.schedule or Schedule(self.settings.backup, time.time())
+        return self.schedule
+
     async def _follow_schedule(self, address: str) -> None:
         coordinator = self.sender.coordinator
         if self.leader != coordinator.node.name or not coordinator.own.fitness.may_serve:
             self.schedule = None
             return
-        schedule = self.schedule = self.schedule or Schedule(self.settings.backup, time.time())
+        schedule = self._followed_schedule()
         if time.time() < schedule.look_s:
             return
         try:  # another leader may have made one
@@ -194,8 +198,8 @@ class ClusterBackups:
     def _failed(self, run: BackupRun, why: str) -> None:
         run.failure = why
         self.log("cluster_backup.failed", reason=why)
-        if self.schedule is not None and self._is_own(run):
-            self.schedule.failed(why, time.time())
+        if self._is_own(run):  # it may be asked for before the first look at the schedule
+            self._followed_schedule().failed(why, time.time())
 
     async def _prune(self, destination: Destination, made: Manifest, keep: int | None) -> None:
         try:

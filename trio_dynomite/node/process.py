@@ -88,7 +88,7 @@ _REDIS_SYNC_S = 3.0
 log = get_logger()
 
 
-@define(eq=False)
+@define(eq=False, repr=False)  # its parts refer to each other, so that would take minutes
 class NodeProcess:
     """One node in this process: the coordinator, the hub, the listeners and the tasks."""
 
