@@ -12,7 +12,7 @@ import pytest
 import redis
 from attrs import define, field
 
-from tests.integration.cluster import set_all
+from tests.integration.cluster import QUORUM, client, set_all
 from tests.integration.conftest import MakeCluster
 from trio_dynomite.protocol.replies import REFUSALS
 from trio_dynomite.testing.local import LocalCluster, LocalNode, wait_until
@@ -141,7 +141,8 @@ def test_the_nth_reply_answers_the_nth_command(make_cluster: MakeCluster) -> Non
 
 
 def test_a_command_on_all_keys_keeps_its_place_in_a_pipeline(cluster: LocalCluster) -> None:
-    with redis.Redis(port=cluster["node2"].port) as client, client.pipeline(transaction=False) as pipeline:
+    # At DC_ONE, KEYS may ask a replica that the flush has not reached yet.
+    with client(cluster["node2"], QUORUM) as sender, sender.pipeline(transaction=False) as pipeline:
         for number in range(3):
             pipeline.flushall()
             pipeline.incr(f"cold:{number}")
