@@ -285,9 +285,11 @@ class Ledger:
             self.locks[key].is_busy = False
         self.copies.tidy(self._now_s)
 
-    def call_participants(self, number: int, needed: Container[bytes]) -> None:
-        """Send what is due. `number` is that of the last request; `needed` has the keys of waiting ones."""
-        wanted = [key for key in self._wanted if key in needed and key not in self._leaving]
+    def call_participants(self, number: int, needed: Container[bytes], collected: Container[bytes]) -> None:
+        """Send what is due. `number` is that of the last request. `needed` has the keys of waiting ones, and
+        `collected` those of the ones that lock very many."""
+        asked = [key for key in self._wanted if key in needed or key in collected]
+        wanted = [key for key in asked if key not in self._leaving]
         self._urgent.update({key: None for key in wanted if self._lock(key).effects})
         locks = self.locks
         for replica_set, keys in self._groups(
@@ -300,9 +302,9 @@ class Ledger:
         self._urgent = {key: None for key in self._urgent if key in locks and locks[key].effects}
         self._wanted, self._leaving = {}, set()
         if self._now_s >= self._wave_s:
-            self._wave(number, needed)
+            self._wave(number, needed, collected)
 
-    def _wave(self, number: int, needed: Container[bytes]) -> None:
+    def _wave(self, number: int, needed: Container[bytes], collected: Container[bytes]) -> None:
         """Look at the next locks: apply their effects, or return them if they are idle."""
         now_s, due, idle = self._now_s, [], []
         # Each new lock needs two calls. So waves keep up with any number of requests.
@@ -315,6 +317,8 @@ class Ledger:
                 continue
             if lock.committed:
                 due.append(key)
+            if key in collected:  # with a renewal, a client's repeat would have to lock it all over again
+                continue
             if now_s - lock.used_s > _IDLE_S and not lock.effects and key not in needed:
                 idle.append(key)
             elif lock.serves > number and now_s - lock.since_s > _RENEW_S:

@@ -262,14 +262,13 @@ class Recalled:
 
 
 @define(eq=False)
-class Needed:
-    """The keys of all waiting requests. Those of collecting ones are too many to copy in each turn."""
+class Collected:
+    """The keys of the collecting requests. They are too many to copy in each turn."""
 
-    behind: set[bytes]
-    collecting: list[Job]
+    jobs: list[Job]
 
     def __contains__(self, key: object) -> bool:
-        return key in self.behind or any([key in job.keys for job in self.collecting])
+        return any(key in job.keys for job in self.jobs)
 
 
 @define(eq=False)
@@ -439,7 +438,8 @@ class TxnCoordinator:
             if isinstance(one, Job):
                 is_first = not one.is_collecting and one.after not in names and behind.isdisjoint(one.keys)
                 is_over = is_first and one.is_awaited and self._run(ledger, one, queue, done)
-                is_over = is_over or (one.is_collecting and self._collect(ledger, one))
+                window = self._window if collecting else WINDOW  # repeats of the oldest must not slow it
+                is_over = is_over or (one.is_collecting and self._collect(ledger, one, window))
                 if not is_over:
                     names.add(one.name)
                     if not (is_first or one.is_collecting):
@@ -461,7 +461,7 @@ class TxnCoordinator:
         if done or ledger.has_news:
             self._commit(ledger, done)
         self._window = WINDOW // (len(collecting) or 1) or 1
-        ledger.call_participants(self._numbers, Needed(behind, collecting) if collecting else behind)
+        ledger.call_participants(self._numbers, behind, Collected(collecting) if collecting else ())
 
     def _commit(self, ledger: Ledger, done: list[tuple[Waiter, Job, Run]]) -> None:
         """Commit what has run, with the records of its replies and messages."""
@@ -489,9 +489,9 @@ class TxnCoordinator:
         is_held = any([job.holds_on(recall.keys, now_s - recall_s) for job in searching])
         return not is_held or waited_s > _SEARCH_SHARE * patience_s
 
-    def _collect(self, ledger: Ledger, job: Job) -> bool:
+    def _collect(self, ledger: Ledger, job: Job, window: int) -> bool:
         """Lock the next keys of a request that lacks very many. Return whether it is refused."""
-        job.collect(ledger, self._window)
+        job.collect(ledger, window)
         if not job.is_collecting:
             self.wake()
         elif (refusal := ledger.refusal(job.asked)) is not None:
