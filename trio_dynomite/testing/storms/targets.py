@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 from attrs import define, field
 
 from trio_dynomite.coordinator.routing.levels import quorum
+from trio_dynomite.model import Level
 from trio_dynomite.testing.contents import READS, Look, contents, parsed, read, record_on
 from trio_dynomite.testing.replies import DURABLE, LOCAL, Request, Result, result_of
 
@@ -54,6 +55,7 @@ class Target:
     """The writer continues."""
     number: int = 0
     """The number of writes, which makes every value unique."""
+    _first_level: Level | None = field(default=None, init=False)
     kind: ClassVar[str] = "string"
 
     @property
@@ -115,7 +117,15 @@ class Target:
                 self.count_copies(crashes)
             self.again()
 
-        workload.ask(name, workload.rng.choice(DURABLE), request, replied)
+        workload.ask(name, self._write_level(name), request, replied)
+
+    def _write_level(self, name: str) -> Level:
+        """Any durable one, as long as all writes run in the same datacenter. Otherwise they are merged."""
+        level = self.workload.rng.choice(DURABLE)
+        first = self._first_level = self._first_level or level
+        routing = self.workload.simulation.nodes[name].coordinator.homes.routing
+        is_alike = (level in LOCAL) == (first in LOCAL)
+        return level if is_alike or routing.level_home in ("", routing.here) else first
 
     def states_after(self, request: Request, reply: Any, outcomes: Outcomes) -> set[Any]:
         """The states that are possible after the reply."""
