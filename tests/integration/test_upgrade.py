@@ -267,7 +267,10 @@ def test_long_strings_have_the_same_digests_in_both_versions(
     make_cluster: MakeCluster, tmp_path: Path
 ) -> None:
     cluster = make_cluster({"dc1": [1, 1, 1]}, sections("rocksdb", tmp_path), start=False)
-    run_released(cluster["node2"], code_of(LATEST))
+    start_released(cluster, LATEST).wait_stable()
+    for name in ("node1", "node3"):
+        cluster[name].stop()
+        run_this(cluster[name])
     cluster.start()
     cluster.wait_stable()
     keys, expected = [key_led_by(cluster, node) for node in cluster], b"\x80" + bytes(99_998) + b"\x01end"

@@ -142,9 +142,10 @@ def test_the_first_map_waits_for_the_previous_quorum_that_it_removes() -> None:
 def test_the_removal_of_the_last_writer_waits_for_it() -> None:
     story = check(f"{WAITING_FOR_B1}; end", settings=NO_SEEDS_NEEDED)
 
-    story.stage.cluster.admin("a1", "/api/plan", remove="b1", whole_racks=True)
+    reply = story.stage.cluster.admin("a1", "/api/plan", remove="b1", whole_racks=True)
 
-    story.then(f"wait 8; {refused('a1 c1')}; expect-problem a1 move_stuck; start b1; wait 8; read a1")
+    assert "nodes that may lack data do not vote" in reply["error"]
+    story.then(f"wait 8; {refused('a1 c1')}; start b1; wait 8; read a1")
 
 
 @pytest.mark.thorough
