@@ -9,7 +9,6 @@ from typing import Any
 
 import hiredis
 import pytest
-import redis
 from attrs import define, field
 
 from tests.integration.cluster import QUORUM, client, set_all
