@@ -110,6 +110,9 @@ class Creation:
         """Rules 1 and 3, as far as they are about the nodes that this one knows."""
         discovery, absent = self.members.discovery, self._absent()
         answering = [peer for peer in self.roster.peers.values() if peer.is_up]
+        if absent and discovery.seeds.refusals:
+            address, reason = min(discovery.seeds.refusals.items())
+            return f"the seed {joined(*address)} does not accept this node ({reason})"
         if absent and not (self.is_cache and discovery.may_go_on_with(len(answering))):
             return f"no answer has come from {', '.join(absent)}"
         if absent and self.is_recorded():  # a node in memory has forgotten the engines of its seeds
