@@ -57,7 +57,7 @@ class FromFile:
     needed: list[str] = field(factory=list)
     """The deleted nodes that are down, and may have writes that no other node has."""
     _given_up: set[str] = field(factory=set)
-    """Those of them whose loss was accepted. A vote without them can take longer than that holds."""
+    """Those of them whose loss was accepted. The edit can take longer than that holds."""
     _deleted: list[str] = field(factory=list)
     """The nodes of the cluster map that the list lacks."""
     _is_asking: bool = False
@@ -137,10 +137,12 @@ class FromFile:
         """Ask the other nodes whether the change can be made, and propose it."""
         roster = self.roster
         self._note_given_up()
-        if self._is_asking or self.proposals.waiting or roster.turn.mono_s < self._next_s:
+        has_rival = self.members.epochs.has_rival_ring
+        may_drop = self._given_up and not has_rival  # a vote that needs these nodes would only time out
+        if self._is_asking or (self.proposals.waiting and not may_drop) or roster.turn.mono_s < self._next_s:
             return
         self._next_s = roster.turn.mono_s + _ASK_S
-        if self.members.epochs.has_rival_ring:
+        if has_rival:
             self.proposals.add(Proposal(partial(replace, follows_files=True), needs_planner=False))
         elif self.is_busy and roster.has_served and self.members.table.own.incarnation:
             self._is_asking = True
@@ -173,7 +175,7 @@ class FromFile:
                     "data.given_up", reason=f"only {', '.join(self.needed)} may have had some writes"
                 )
             force(self.roster, self.members, down, self._edited(self.members.epochs.draft().without(down)))
-        elif self.is_wanted:
+        elif self.is_wanted and not self.proposals.waiting:
             self.proposals.add(Proposal(self._edited, self._report, needs_planner=False))
 
     def _note_given_up(self) -> None:
