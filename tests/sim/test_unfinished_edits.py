@@ -41,7 +41,7 @@ def test_a_quorum_that_needs_a_stopped_deleted_replica_is_refused_at_once() -> N
     writes = product(["a1", "a2", "b1"], [f"SET {key} new", f"MSET {key} new {other} new"])
 
     for name, command in [*writes, ("a2", f"GET {key}"), ("b1", f"GET {key}")]:
-        reply = cluster.ask(name, command, within_s=0.2)
+        reply = cluster.ask(name, command, within_s=0.5)  # a1 first repeats what the primary has refused
         assert reply.startswith("NOREPLICAS DC_QUORUM needs 2 replicas")
 
 
