@@ -113,7 +113,7 @@ def test_no_change_of_functions_is_acknowledged_that_another_range_would_miss() 
 
 
 @pytest.mark.sampled("disk")
-@pytest.mark.parametrize("storage", ["disk", "redis"])
+@pytest.mark.parametrize("storage", ["disk", "synced-redis"])
 @pytest.mark.parametrize("removal", ["FUNCTION DELETE lib", "FUNCTION FLUSH"])
 def test_functions_and_their_removal_survive_a_full_stop(storage: str, removal: str) -> None:
     cluster = with_function(storage=storage)

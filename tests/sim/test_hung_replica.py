@@ -62,6 +62,7 @@ def test_a_quorum_request_takes_one_round_trip_if_all_replicas_are_slow(
 
     assert client.ask(f"GET {b}", within_s=0.4) == "1"
     # A read of several shards needs a second one, which shows that no key has changed meanwhile.
-    assert client.ask(f"EXISTS {a} {b} {c}", within_s=0.6) == 1
+    # It needs a third one if a primary's lease runs out first.
+    assert client.ask(f"EXISTS {a} {b} {c}", within_s=0.9) == 1
     assert client.ask(f"DEL {a}", within_s=0.4) == 0
     assert client.ask(f"SET {a} 1", within_s=0.4) == "OK"

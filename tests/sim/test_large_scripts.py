@@ -2,7 +2,6 @@
 
 import pytest
 
-from trio_dynomite.coordinator.locks import ledger
 from trio_dynomite.testing.sim_client import SimClient
 from trio_dynomite.testing.sim_cluster import SimCluster
 
@@ -63,15 +62,3 @@ def test_other_datacenter_reads_all_writes_of_a_script() -> None:
     cluster, client = with_jobs("a1 b1 c1 x1")
     assert client.ask(CLEAN) == JOBS
     assert cluster.ask("x1", EXISTS, level="DC_EACH_SAFE_QUORUM") == 0
-
-
-def test_a_repeat_of_a_slow_mset_uses_the_locks_of_the_first_attempt(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(ledger, "_RENEW_S", 0.0)  # as if it took seconds
-    monkeypatch.setattr(ledger, "_WAVE_S", 0.0)
-    cluster = SimCluster.started(SIX)
-    mset = ["MSET", *[word for at in range(3000) for word in (f"key:{at}", "1")]]
-    first = cluster.connect("c1").send(mset)
-    cluster.wait_until(lambda: cluster.total("keys_borrowed") >= 1500, every_s=0.0005)
-
-    assert (first, cluster.connect("c1").ask(mset)) == (["OK"], "OK")
-    assert cluster.total("keys_borrowed") == 3000

@@ -6,7 +6,7 @@ import pytest
 
 from tests.sim.test_atomic_commands import KEYS, MGET, SIX, mset
 from trio_dynomite.coordinator.forwarding import serving
-from trio_dynomite.coordinator.locks import spanning, txn_coordinator
+from trio_dynomite.coordinator.locks import ledger, spanning, txn_coordinator
 from trio_dynomite.coordinator.requests.internal_commands import INTERNAL, WITH_DIGEST
 from trio_dynomite.testing.sim_cluster import SimCluster
 
@@ -44,3 +44,15 @@ def test_write_may_lock_its_keys_for_longer_than_the_request_timeout(
     cluster.wait_until(lambda: replies, 30, every_s=0.5)
     assert replies == [8]
     assert cluster.now_s - began_s > 8
+
+
+def test_a_repeat_of_a_slow_mset_uses_the_locks_of_the_first_attempt(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(ledger, "_RENEW_S", 0.0)  # as if it took seconds
+    monkeypatch.setattr(ledger, "_WAVE_S", 0.0)
+    cluster = SimCluster.started(SIX)
+    command = ["MSET", *[word for at in range(3000) for word in (f"key:{at}", "1")]]
+    first = cluster.connect("c1").send(command)
+    cluster.wait_until(lambda: cluster.total("keys_borrowed") >= 1500, every_s=0.0005)
+
+    assert (first, cluster.connect("c1").ask(command)) == (["OK"], "OK")
+    assert cluster.total("keys_borrowed") == 3000
