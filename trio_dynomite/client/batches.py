@@ -22,10 +22,11 @@ class Batch:
 
     __slots__ = ("command", "final", "parts", "replies", "requests")
 
-    def __init__(self, final: Call, requests: Sequence[Request]) -> None:
+    def __init__(self, final: Call, requests: Sequence[Request], *, has_writes: bool = False) -> None:
         self.final = final
         self.requests = requests
-        self.command = READS if all(command.is_read for command, _, _ in requests) else PIPELINE
+        only_reads = not has_writes and all(command.is_read for command, _, _ in requests)
+        self.command = READS if only_reads else PIPELINE
         self.replies: list[Any] = [None] * len(requests)
         self.parts: dict[Call, None] = {}
         """The parts that have not ended."""

@@ -9,7 +9,7 @@ from typing import Any, Self
 
 import hiredis
 
-from trio_dynomite.client import redis_cluster
+from trio_dynomite.client import redis_cluster, rounds
 from trio_dynomite.client.api import PipelineCommands
 from trio_dynomite.client.batches import Request
 from trio_dynomite.client.calls import TRANSACTION, first_error
@@ -37,6 +37,7 @@ _SKIPPED = (
     "SKIPPED an earlier write of this pipeline has failed, and this request may announce it;"
     " nothing was done, send both again"
 )
+_UNSENT = "SKIPPED an earlier command of this pipeline has failed, so this one was not sent"
 _CROSSSLOT = (
     "CROSSSLOT in a Redis Cluster, the keys of a transaction must have the same {tag}; nothing was executed"
 )
@@ -181,13 +182,29 @@ class AsyncPipeline(PipelineCommands[S]):
             else:
                 place = 0 if key is None else place_of(key if key.__class__ is bytes else as_key(key))
             requests.append((command, place, packed(words)))
-        if topology.forwards and _needs_one_connection(items):
-            first = requests[0][1]
-            requests = [(command, first, request) for command, _, request in requests]
+        if topology.forwards and rounds.is_ordered(items):
+            return await self._send_in_order(items, requests, started)
         replies = await client._send_together(requests, started)
         return _with_exceptions(
             redis_cluster.put_together(replies, divided, len(items)) if divided else replies
         )
+
+    async def _send_in_order(
+        self, items: Sequence[Item], requests: Sequence[Request], started: float
+    ) -> list[Any]:
+        """Send round after round, each with its own timeout. Nothing behind a failure is sent later."""
+        has_writes = not all([command.is_read for command, _, _ in requests])
+        found: list[Any] = [ResponseError(_UNSENT)] * len(requests)
+        failed_at = len(requests)
+        for one in rounds.divided(items, requests):
+            if sent := {at: request for at, request in one.items() if at < failed_at}:
+                replies = await self._client._send_together([*sent.values()], started, has_writes=has_writes)
+                for at, reply in zip(sent, _with_exceptions(replies), strict=True):
+                    found[at] = reply
+                    if at < failed_at and _is_failure(reply):
+                        failed_at = at
+                started = monotonic()
+        return found
 
     async def _transact(self, items: Sequence[Item]) -> list[Any]:
         requests = [pack("MULTI"), *[packed(words) for _, words, _, _ in items], pack("EXEC")]
@@ -299,29 +316,19 @@ class AsyncPipeline(PipelineCommands[S]):
         await self.reset()
 
 
-def _needs_one_connection(items: Sequence[Item]) -> bool:
-    """Whether the order of these commands matters across nodes. A node keeps it within a connection."""
-    writes, has_keyless = set[str](), False
-    for command, words, _, _ in items:
-        if command.is_script or (command.announces and writes - {command.announces}):
-            return True  # a script may use any key, and enqueue
-        if (command.has_several_keys or not command.key) and not command.has_one_key(words):
-            if command.key or command.counted or command.is_streams:
-                return True
-            has_keyless = True
-        if not command.is_read:
-            writes.add(command.announces)
-    return has_keyless and bool(writes)
-
-
 def _may_announce(command: Command) -> bool:
     return bool(command.announces) or (command.is_script and not command.is_read)
 
 
 def _is_failed_write(item: Item, reply: Any) -> bool:
-    """Whether the cluster could not run a write, or may not have."""
-    is_refused = isinstance(reply, ResponseError) and str(reply).startswith(_OF_THE_CLUSTER)
-    return not item[0].is_read and (is_refused or isinstance(reply, ConnectionError))
+    return not item[0].is_read and _is_failure(reply)
+
+
+def _is_failure(reply: Any) -> bool:
+    """Whether the cluster could not run a command, or may not have."""
+    if isinstance(reply, ResponseError):
+        return str(reply).startswith(_OF_THE_CLUSTER)
+    return isinstance(reply, (ConnectionError, TimeoutError))
 
 
 def _with_exceptions(replies: list[Any]) -> list[Any]:

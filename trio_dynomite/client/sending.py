@@ -156,12 +156,16 @@ class Sender(AsyncCommands[S]):
                 found[at] = reply[0][0] if reply else "0-0"
         return found
 
-    async def _send_together(self, requests: Sequence[Request], started: float) -> list[Any]:
-        """Send commands to their places, in one piece for each node. Errors stand among the replies."""
+    async def _send_together(
+        self, requests: Sequence[Request], started: float, *, has_writes: bool = False
+    ) -> list[Any]:
+        """Send commands to their places, in one piece for each node. Errors stand among the replies.
+
+        `has_writes` says that they belong to a pipeline with writes, even if they only read."""
         io = self._io.begin()
         core, deadline = io.core, started + self._timeout
         final = io.new_call(core, self._level, WHOLE, 0, b"", min(started, monotonic()), deadline)
-        batch = Batch(final, requests)
+        batch = Batch(final, requests, has_writes=has_writes)
         try:
             io.change(batch.send, core)
             replies: list[Any] = await io.reply(final, batch.parts)

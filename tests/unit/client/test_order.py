@@ -72,3 +72,36 @@ def test_command_on_several_keys_is_one_request(cluster: FakeCluster, db: Any, r
         assert app.mset(dict.fromkeys(keys, "v"))
         assert app.pipeline().mget(keys).delete(*keys).execute() == [[b"v"] * 3, 3]
     assert [calls(cluster, command) for command in ("mset", "mget", "del")] == [1, 1, 1]
+
+
+def test_many_jobs_go_straight_to_their_primaries(cluster: FakeCluster, db: Any) -> None:
+    queue = db.at("DC_QUORUM").pipeline()
+    for job in range(100):
+        queue.hset(f"job:{job}", "to", "ada").rpush("jobs", job)
+    replies = queue.llen("jobs").execute()
+    assert replies == [reply for job in range(100) for reply in (1, job + 1)] + [100]
+    for address in cluster.addresses.values():
+        with redis.Redis(*address) as node:
+            assert 0 < node.info("commandstats")["cmdstat_hset"]["calls"] < 100
+
+
+def test_of_many_jobs_none_behind_a_failed_write_is_enqueued(cluster: FakeCluster, db: Any) -> None:
+    first, second = key_of(cluster, db, "node1"), key_of(cluster, db, "node2")
+    cluster.lose_answers("node2", "HSET")
+    queue = db.pipeline()
+    for job in range(40):
+        queue.hset(second if job == 30 else first, job, "ada").rpush("jobs", job)
+    pushed = queue.execute(raise_on_error=False)[1::2]
+    assert pushed[:30] == [*range(1, 31)]
+    assert ({str(error).split()[0] for error in pushed[30:]}, db.llen("jobs")) == ({"SKIPPED"}, 30)
+
+
+def test_long_pipeline_through_one_node_ends_at_a_failure(cluster: FakeCluster, db: Any) -> None:
+    key = key_of(cluster, db, "node1")
+    cluster.lose_answers("node1", "MSET")
+    queue = db.pipeline().mset({key: 0, "other": 0})
+    for _ in range(300):
+        queue.incr(key)
+    replies = queue.execute(raise_on_error=False)
+    assert isinstance(replies[0], errors.OutcomeUnknown)
+    assert {str(error).split()[0] for error in replies[200:]} == {"SKIPPED"}
