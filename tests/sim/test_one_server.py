@@ -13,7 +13,7 @@ def test_waitaof_counts_only_disks_that_have_synced() -> None:
     cluster = SimCluster.started(storage="rocksdb")
     client, key = cluster.connect("a1", "DC_ONE"), cluster.key_of("b1")
     client.ask(f"SET {key} 1")
-    cluster.wait(1)
+    cluster.wait(0.1)  # until the replicas have it, and before the sync of each second
     assert unsynced(cluster) == ["a1", "b1", "c1"]
     assert client.ask(f"SET {key} 2", "WAITAOF 1 2 0") == [1, 2]
     assert unsynced(cluster) == []

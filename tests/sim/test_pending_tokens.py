@@ -10,9 +10,9 @@ SLOWLY, BRISKLY, QUICKLY = 100, 700, 1 << 30
 """Bytes a second. At these, half of the keys take about seven seconds, one second, and no time."""
 
 
-def filled(nodes="a1", settings=None):
+def filled(nodes="a1", settings=None, storage="memory", seeds="a1 nobody"):
     tokens = {f"nodes.{node}.tokens": (63,) for node in nodes.split()}
-    cluster = SimCluster.started(nodes, seeds="a1 nobody", settings=tokens | (settings or {}))
+    cluster = SimCluster.started(nodes, storage=storage, seeds=seeds, settings=tokens | (settings or {}))
     assert set(cluster.ask_each("a1", [f"SET {key} v" for key in KEYS])) == {"OK"}
     return cluster
 
@@ -291,7 +291,7 @@ def test_the_processes_of_the_first_machine_begin_the_ring_together():
 @pytest.mark.sampled
 @pytest.mark.parametrize("token", [63, None])
 def test_new_nodes_begin_no_ring_while_the_other_seed_hangs(token):
-    cluster = filled()
+    cluster = filled(storage="rocksdb", seeds="a1")
     cluster.pause("a1")
     for node in ("b1", "c1"):
         add(cluster, node, 63, BRISKLY, "a1 b1 c1")

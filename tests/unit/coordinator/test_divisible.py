@@ -46,6 +46,7 @@ def test_write_may_lock_its_keys_for_longer_than_the_request_timeout(
     assert cluster.now_s - began_s > 8
 
 
+@pytest.mark.slow
 def test_a_repeat_of_a_slow_mset_uses_the_locks_of_the_first_attempt(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(ledger, "_RENEW_S", 0.0)  # as if it took seconds
     monkeypatch.setattr(ledger, "_WAVE_S", 0.0)
