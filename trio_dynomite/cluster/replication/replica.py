@@ -67,9 +67,7 @@ class Replica:
     @property
     def is_empty(self) -> bool:
         """Whether the store is known to have no records."""
-        return self.store.capabilities.is_scannable and not any(
-            len(records) for records in self.store.records
-        )
+        return self.store.capabilities.is_scannable and not any(map(len, self.store.records))
 
     @property
     def store(self) -> Store:

@@ -140,10 +140,11 @@ class Learning:
             return
         self._left = self._left or set(self.slots)
         sources = {one: self._source(one) for one in self.table.replica_sets if one.is_learned}
-        found = [(slot, sources.get(self._replica_set_of(slot))) for slot in sorted(self._left)]
+        slots = sorted(self._left) if any(sources.values()) else []  # a waiting node comes here often
+        found = [(slot, sources.get(self._replica_set_of(slot))) for slot in slots]
         source = next((peer for _, peer in reversed(found) if peer is not None), None)
         if source is None:
-            slot = found[0][0]
+            slot = min(self._left)
             self._wait(f"finds no node that serves slot {slot}: {_way_to_source(self._replica_set_of(slot))}")
             return
         self._obstacle = f"cannot write its snapshot: {self._save_failure}" if self._save_failure else ""
