@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Generator, Sequence
+from collections.abc import Generator, Iterable, Sequence
 from itertools import groupby
 from time import monotonic
 from typing import Any, Self
@@ -183,27 +183,27 @@ class AsyncPipeline(PipelineCommands[S]):
                 place = 0 if key is None else place_of(key if key.__class__ is bytes else as_key(key))
             requests.append((command, place, packed(words)))
         if topology.forwards and rounds.is_ordered(items):
-            return await self._send_in_order(items, requests, started)
-        replies = await client._send_together(requests, started)
+            replies = await self._send_rounds(rounds.in_order(items, requests), requests)
+        elif rounds.is_short(requests):
+            replies = await client._send_together(requests, started)
+        else:
+            replies = await self._send_rounds(rounds.in_any_order(requests), requests)
         return _with_exceptions(
             redis_cluster.put_together(replies, divided, len(items)) if divided else replies
         )
 
-    async def _send_in_order(
-        self, items: Sequence[Item], requests: Sequence[Request], started: float
-    ) -> list[Any]:
-        """Send round after round, each with its own timeout. Nothing behind a failure is sent later."""
-        has_writes = not all([command.is_read for command, _, _ in requests])
+    async def _send_rounds(self, parts: Iterable[rounds.Round], requests: Sequence[Request]) -> list[Any]:
+        """Send round after round. Nothing behind a failure is sent later, or it could overtake that."""
+        client, has_writes = self._client, not all([command.is_read for command, _, _ in requests])
         found: list[Any] = [ResponseError(_UNSENT)] * len(requests)
         failed_at = len(requests)
-        for one in rounds.divided(items, requests):
-            if sent := {at: request for at, request in one.items() if at < failed_at}:
-                replies = await self._client._send_together([*sent.values()], started, has_writes=has_writes)
+        for part in parts:
+            if sent := {at: request for at, request in part.items() if at < failed_at}:
+                replies = await client._send_together([*sent.values()], monotonic(), has_writes=has_writes)
                 for at, reply in zip(sent, _with_exceptions(replies), strict=True):
                     found[at] = reply
                     if at < failed_at and _is_failure(reply):
                         failed_at = at
-                started = monotonic()
         return found
 
     async def _transact(self, items: Sequence[Item]) -> list[Any]:

@@ -105,3 +105,21 @@ def test_long_pipeline_through_one_node_ends_at_a_failure(cluster: FakeCluster, 
     replies = queue.execute(raise_on_error=False)
     assert isinstance(replies[0], errors.OutcomeUnknown)
     assert {str(error).split()[0] for error in replies[200:]} == {"SKIPPED"}
+
+
+@pytest.mark.parametrize(
+    ("total", "size", "in_first"), [(5003, 1, 5000), (7, 1 << 20, 4)], ids=["many", "large"]
+)
+def test_long_pipeline_goes_in_rounds(
+    cluster: FakeCluster, db: Any, total: int, size: int, in_first: int
+) -> None:
+    def appended(key: str) -> list[Any]:
+        queue = db.pipeline()
+        for _ in range(total):
+            queue.append(key, b"x" * size)
+        return list(queue.execute(raise_on_error=False))
+
+    assert appended("whole") == [size * (at + 1) for at in range(total)]
+    key = key_of(cluster, db, "node1")
+    cluster.lose_answers("node1", "APPEND")
+    assert [str(reply).startswith("SKIPPED") for reply in appended(key)].index(True) == in_first
