@@ -157,3 +157,32 @@ def test_nodes_that_are_added_to_a_stopped_one_create_no_cluster(seeds: str | No
         nodes="a1",
         seeds=seeds and "a1",
     )
+
+
+@pytest.mark.parametrize(
+    ("seeds", "growth", "loss"),
+    [
+        (None, f"stop a1; edit {NODES}; start", "wipe"),
+        (None, f"stop a1; edit {NODES}; start", "replace"),
+        ("a1", "add b1 joins=True; add c1 joins=True; start b1 c1", "wipe"),
+    ],
+    ids=["listed", "listed, without cluster.id", "joined"],
+)
+def test_a_node_that_is_restored_from_before_it_had_peers_waits_for_them(
+    seeds: str | None, growth: str, loss: str
+) -> None:
+    check(
+        f"""
+        backup monday a1; {growth}; settle; write a1
+        kill; {loss} a1; restore monday a1; start a1; wait 6; expect-waiting a1 accept-loss; try-read a1
+        """,
+        nodes="a1",
+        seeds=seeds,
+        has_defaults=True,
+    )
+
+
+@pytest.mark.parametrize("seeds", [None, "a1"])
+def test_a_node_that_has_stayed_alone_serves_its_backup(seeds: str | None) -> None:
+    steps = "backup monday a1; kill; allow-loss; restore monday a1; start; expect-ready a1; read a1"
+    check(steps, nodes="a1", seeds=seeds, has_defaults=True)

@@ -106,7 +106,9 @@ class Cluster:
         self.choices = Choices(roster, members.table, keep)
         self.stored = StoredState(*who, *data, runs, self.horizons, self.partitions, self.choices)
         self.creation, self.recognition = Creation(*who, keep), Recognition(*who, sources, runs)
-        self.quorum_check = QuorumCheck(roster, members, losses, *data, runs, self.unsaved, keep)
+        self.quorum_check = QuorumCheck(
+            roster, members, self.creation, losses, *data, runs, self.unsaved, keep
+        )
         self.initial_sync = InitialSync(
             *who,
             self.recognition,
@@ -163,13 +165,13 @@ class Cluster:
         roster = self.roster
         if not self.stored.is_read:
             self.stored.read()
-            self.creation.record()
+            self.creation.keep_record()
             self.detector.begin()
             self.initial_sync.begin()
         if roster.own.state is NodeState.NORMAL:
             if not roster.has_served:
                 self.choices.choose()
-                self.creation.record()  # a node in memory may only now know that others keep data
+                self.creation.keep_record()  # a node in memory may only now know that others keep data
             roster.has_served = True
             roster.store.keep_partitioner()
             self.timekeeper.advance_clock()

@@ -9,9 +9,18 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from attrs import define
+from attrs import define, frozen
 
 Founders = frozenset[int]
+
+
+@frozen
+class Recorded:
+    """What a machine knows of a cluster apart from its data (`node/record.py`)."""
+
+    cluster: int
+    has_peers: bool
+    """It has more than one node. A backup from before that cannot know."""
 
 
 @define(eq=False)

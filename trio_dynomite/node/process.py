@@ -174,8 +174,8 @@ class NodeProcess:
         coordinator.moves.on_map = self._on_map
         coordinator.cluster.creation.why_only_by_command = self._why_only_by_command
         if (record := self.record) is not None:
-            coordinator.cluster.creation.on_identified = record.keep
-            coordinator.cluster.creation.is_recorded = record.exists
+            coordinator.cluster.creation.record = record.keep
+            coordinator.cluster.creation.recorded = record.find()
             server.troubles.reasons["cluster_unrecorded"] = lambda: record.failure
         self._make_gossip()
         observer = Observer(self.server, self._turn, _platform(self.name))

@@ -1,7 +1,8 @@
 """The record beside a configuration, such as `cluster.id`, which shows that its cluster has been created.
 
 It is apart from the data, so that nodes whose disks are not mounted do not create the cluster again. It has a
-line for each `cluster.name` that was started from the file: the cluster's id, and that name.
+line for each `cluster.name` that was started from the file: the cluster's id, whether it has `one` node
+or `several`, and that name.
 """
 
 import errno
@@ -12,10 +13,11 @@ from pathlib import Path
 
 from attrs import define
 
+from trio_dynomite.cluster.identity import Recorded
 from trio_dynomite.node.events import log_event
 from trio_dynomite.storage.files import sync_folder
 
-_LINE = re.compile(r"([0-9a-f]{16}) (.+)")
+_LINE = re.compile(r"([0-9a-f]{16}) (one|several) (.+)")
 _READ_ONLY = (errno.EROFS, errno.EACCES)
 
 
@@ -35,12 +37,12 @@ class Record:
     failure: str = ""
     """Why it was not written, if an operator should mend that."""
 
-    def exists(self) -> bool:
-        """Whether the cluster is recorded. A file that cannot be read may say so."""
+    def find(self) -> Recorded | None:
+        """What is recorded of the cluster. A file that cannot be read may say anything."""
         try:
-            return self.name in self._read()
+            return self._read().get(self.name)
         except (OSError, ValueError):
-            return True
+            return Recorded(0, has_peers=True)
 
     def objection(self) -> str:
         """Why this machine cannot tell that there was no such cluster before; "" if it can."""
@@ -56,21 +58,21 @@ class Record:
             return f"{self.path} cannot be written ({_why(error)}), so a cluster may exist without it"
         return ""
 
-    def keep(self, cluster: int) -> None:
-        """Record the cluster's id durably, or note the `failure`."""
+    def keep(self, recorded: Recorded) -> None:
+        """Record the cluster durably, or note the `failure`."""
         self.failure = ""
         try:
-            ids = self._read()
-            if ids.get(self.name) != f"{cluster:016x}":
-                self._write(ids | {self.name: f"{cluster:016x}"})
+            clusters = self._read()
+            if clusters.get(self.name) != recorded:
+                self._write(clusters | {self.name: recorded})
         except (OSError, ValueError) as error:
             # In a read-only directory, `objection` protects the data without the file.
             if not (isinstance(error, OSError) and error.errno in _READ_ONLY):
                 self.failure = f"{self.path}: {_why(error)}"
                 log_event("cluster.unrecorded", reason=self.failure)
 
-    def _read(self) -> dict[str, str]:
-        """Return the ids by the names of their clusters. Raises OSError, or ValueError if it is damaged."""
+    def _read(self) -> dict[str, Recorded]:
+        """Return the clusters by their names. Raises OSError, or ValueError if it is damaged."""
         try:
             text = self.path.read_text(encoding="utf-8")
         except FileNotFoundError:
@@ -78,14 +80,15 @@ class Record:
         lines = [_LINE.fullmatch(line) for line in text.strip("\n").split("\n")]
         if not all(lines):
             raise ValueError("it is damaged")
-        return {line[2]: line[1] for line in lines if line}
+        return {line[3]: Recorded(int(line[1], 16), line[2] == "several") for line in lines if line}
 
-    def _write(self, ids: dict[str, str]) -> None:
+    def _write(self, clusters: dict[str, Recorded]) -> None:
         # Unlike with `write_whole`, several processes may write at once.
         fd, draft = tempfile.mkstemp(dir=self.path.parent, prefix=f".{self.path.name}.")
         try:
             with open(fd, "w", encoding="utf-8") as file:
-                file.writelines([f"{cluster} {name}\n" for name, cluster in ids.items()])
+                for name, one in clusters.items():
+                    file.write(f"{one.cluster:016x} {'several' if one.has_peers else 'one'} {name}\n")
                 file.flush()
                 os.fchmod(fd, 0o644)  # no secret, and another user may start the nodes next time
                 os.fsync(fd)

@@ -318,7 +318,7 @@ class SimCluster:
 
     def lose_cluster_id(self, node: str) -> None:
         """Delete the file `cluster.id` beside the configuration of a stopped node."""
-        self._stopped(node).node.cluster_id = 0
+        self._stopped(node).node.recorded = None
 
     def lose_data(self, nodes: str) -> None:
         """Damage the snapshots of stopped nodes, or empty storage servers. Their directories stay."""
@@ -442,7 +442,7 @@ class SimCluster:
 
     def has_cluster_id(self, node: str) -> bool:
         """Whether a machine has the file `cluster.id`."""
-        return bool(self._node(node).cluster_id)
+        return self._node(node).recorded is not None
 
     def ring_of(self, node: str) -> list[str]:
         """The nodes in the ring of a node's present or last run."""

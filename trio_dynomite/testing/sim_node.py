@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 from attrs import define, field
 
 from trio_dynomite.cluster.connections.question import Question
+from trio_dynomite.cluster.identity import Recorded
 from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.cluster.map.seeds import Address
 from trio_dynomite.config.settings import Settings
@@ -161,8 +162,8 @@ class SimNode:
     """Its file of members, which matters while it has no disk but other nodes have one."""
     users: bytes = b""
     """Its file of users."""
-    cluster_id: int = 0
-    """What the file `cluster.id` beside its configuration says; 0 if there is none."""
+    recorded: Recorded | None = None
+    """What the file `cluster.id` beside its configuration says."""
     reply_gate: ReplyGate = field(factory=ReplyGate)
     """Sends replies to clients."""
     lanes: Lanes = field(factory=Lanes)
@@ -242,9 +243,8 @@ class SimNode:
         cluster, log = self.coordinator.cluster, self.simulation.note(self.name)
         cluster.detector.on_down, cluster.roster.on_called = self._on_down, self._on_called
         cluster.recognition.on_taken = lambda reason: log("node.name_taken", reason=reason)
-        cluster.creation.on_identified = partial(setattr, self, "cluster_id")
-        cluster.creation.is_recorded = lambda: bool(self.cluster_id)
-        cluster.creation.why_only_by_command = lambda: _RECORDED if self.cluster_id else ""
+        cluster.creation.record, cluster.creation.recorded = partial(setattr, self, "recorded"), self.recorded
+        cluster.creation.why_only_by_command = lambda: _RECORDED if self.recorded else ""
         self._sleeping = set()
         cluster.members.discovery.seeds.silent = self.silent = set()
         cluster.members.on_joined = lambda peer: self._connect_later(peer, 0.001)

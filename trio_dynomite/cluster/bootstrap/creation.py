@@ -18,7 +18,7 @@ from typing import Any
 
 from attrs import define
 
-from trio_dynomite.cluster.identity import Founders, Identity
+from trio_dynomite.cluster.identity import Founders, Identity, Recorded
 from trio_dynomite.cluster.map.members import Members
 from trio_dynomite.cluster.roster import Roster
 from trio_dynomite.membership.ring import as_owner
@@ -32,6 +32,7 @@ FORBIDDEN, INCOMPLETE = (
     "it has no data, and a new cluster needs all its nodes and seeds",
 )
 """How an obstacle begins."""
+FORMER_SEEDS = "if a seed has left the cluster, delete it from cluster.seeds"
 _ASK_S = 0.1
 _NO_OWNER = (
     "all nodes only join: if none has kept its data, delete `joins` or `replaces` from the file of one"
@@ -49,10 +50,10 @@ class Creation:
     """Stores the identity."""
     why_only_by_command: Callable[[], str] = lambda: ""
     """Why this machine cannot tell that there was no cluster before; "" if it can."""
-    on_identified: Callable[[int], None] = lambda cluster: None
-    """Called with the id of a cluster that keeps data, to record it apart from that data."""
-    is_recorded: Callable[[], bool] = lambda: False
-    """Whether this machine has such a record."""
+    record: Callable[[Recorded], None] = lambda recorded: None
+    """Records a cluster that keeps data, apart from that data."""
+    recorded: Recorded | None = None
+    """What this machine's record has said at the start, or this node has written since."""
     _refusal: str = ""
     """Why the last attempt has failed."""
     _is_asking: bool = False
@@ -73,13 +74,22 @@ class Creation:
             identity.founders = founders
             self.keep()
             self.members.stored.keep()
-            self.record()
+            self.keep_record()
             self.roster.log("cluster.identified", cluster=f"{identity.cluster:016x}")
 
-    def record(self) -> None:
-        """Let the machine know that the cluster exists."""
-        if self.identity.founders and not self.is_cache:
-            self.on_identified(self.identity.cluster)
+    def keep_record(self) -> None:
+        """Let the machine know that the cluster exists, and whether it has other nodes."""
+        is_behind = self.roster.own.data.is_recovering or not self.roster.has_served
+        has_peers = bool(self.roster.peers) or (self.has_forgotten_peers and is_behind)
+        now = Recorded(self.identity.cluster, has_peers)
+        if self.identity.founders and now != self.recorded and not self.is_cache:
+            self.recorded = now
+            self.record(now)
+
+    @property
+    def has_forgotten_peers(self) -> bool:
+        """Whether the data knows no other node, although its cluster has had some."""
+        return len(self.members.table.known) == 1 and self.recorded is not None and self.recorded.has_peers
 
     # What this node can tell
 
@@ -114,8 +124,9 @@ class Creation:
             address, reason = min(discovery.seeds.refusals.items())
             return f"the seed {joined(*address)} does not accept this node ({reason})"
         if absent and not (self.is_cache and discovery.may_go_on_with(len(answering))):
-            return f"no answer has come from {', '.join(absent)}"
-        if absent and self.is_recorded():  # a node in memory has forgotten the engines of its seeds
+            remedy = f" ({FORMER_SEEDS})" if self.recorded and discovery.unmet_seeds else ""
+            return f"no answer has come from {', '.join(absent)}{remedy}"
+        if absent and self.recorded:  # a node in memory has forgotten the engines of its seeds
             return f"no answer has come from {', '.join(absent)}, and `cluster.id` shows that nodes keep data"
         return "a running cluster may yet call" if discovery.may_be_called else ""
 
@@ -168,7 +179,9 @@ class Creation:
         return min(self.roster.running())
 
     def tick(self) -> None:
-        """Try to create the cluster, if this is its first node."""
+        """Keep the record current. Try to create the cluster, if this is its first node."""
+        if self.recorded:
+            self.keep_record()
         now_s, table = self.roster.turn.mono_s, self.members.table
         lacks_id = not self.identity.founders and (self._keeps_data or bool(self.roster.peers))
         has_ring = table.is_introduced or table.does_any_serve

@@ -5,8 +5,8 @@ Its disk is new or has gone back in time, so it may lack writes that it has ackn
 1. Each of them is on a majority of the replicas, in the present ring or the one before a switch. So it is
    enough to read whole replicas that overlap every majority. With three racks, these are the other two.
 2. If too few are whole, the node waits for every disk that may have such a write (`losses.py`).
-3. It must know its replicas. A backup may be from before the cluster grew, which only its seeds show.
-   If most replicas were restored, any member may have their later writes.
+3. It must know its replicas. A backup may be from before the cluster grew, which only its file and
+   `cluster.id` show. If most replicas were restored, or the only one, any member may have their later writes.
 """
 
 from __future__ import annotations
@@ -15,6 +15,7 @@ from collections.abc import Callable, Collection
 
 from attrs import define
 
+from trio_dynomite.cluster.bootstrap.creation import Creation
 from trio_dynomite.cluster.bootstrap.losses import OR_ACCEPT, Losses
 from trio_dynomite.cluster.map.members import Members
 from trio_dynomite.cluster.recovery.data_ring import DataRing
@@ -27,6 +28,7 @@ _UNMET_SEEDS = (
     "needs the other nodes of cluster.seeds, which may have data that this restored node lacks: start them,"
     " or correct cluster.seeds, where a single node names only itself"
 )
+_GROWN = "needs the nodes that have joined since this node's backup, as `cluster.id` shows: start them"
 
 
 @define(eq=False)
@@ -35,6 +37,7 @@ class QuorumCheck:
 
     roster: Roster
     members: Members
+    creation: Creation
     losses: Losses
     data_ring: DataRing
     sources: Sources
@@ -50,7 +53,7 @@ class QuorumCheck:
         reason, is_soon = self.members.discovery.no_quorum, False
         if own.data.is_recovering and (roster.has_served or not own.fitness.lacks_data):
             if self.awaits_seeds:
-                reason = f"{_UNMET_SEEDS}; {OR_ACCEPT}"
+                reason = f"{_GROWN if self.creation.has_forgotten_peers else _UNMET_SEEDS}; {OR_ACCEPT}"
             elif why := self._why_wait(()):
                 reason = f"needs writes that {roster.node.name} may have lost: {why}; {OR_ACCEPT}"
                 is_soon = not self._why_wait([peer.name for peer in roster.peers.values() if peer.is_open])
@@ -89,7 +92,8 @@ class QuorumCheck:
             unsure = names.intersection([roster.node.name, *roster.peers]) - whole
             if 2 * len(unsure) > len(names):
                 doubtful |= unsure
-        if doubtful and roster.store.keeps_every_write and self.data_ring.may_predate_moves:
+        has_only_copy = (roster.node.name,) in [one.placement.all for one in roster.own.ring.ranges]
+        if (doubtful or has_only_copy) and roster.store.keeps_every_write and self.data_ring.may_predate_moves:
             unconfirmed = self._unconfirmed()  # they may have got these slots since the backups
             doubtful, read = doubtful | unconfirmed, read - unconfirmed
         return self.losses.why_wait(doubtful, lambda name: name not in read)
@@ -122,7 +126,9 @@ class QuorumCheck:
         is_often_behind = self.unsaved.save is not None or roster.store.capabilities.is_remote
         is_confirmed = any([peer.is_up and peer.reported.has_same_ring for peer in roster.peers.values()])
         has_unmet = bool(discovery.unmet_seeds) or discovery.lacks_list
-        return discovery.may_lack_others or (has_unmet and not (is_often_behind or is_confirmed))
+        if discovery.may_lack_others or self.creation.has_forgotten_peers:
+            return True
+        return has_unmet and not (is_often_behind or is_confirmed)
 
     def _check_ring(self) -> None:
         """Note when no peer can know a later ring than the data's."""

@@ -18,7 +18,7 @@ from trio_dynomite.testing.machine import Stored
 from trio_dynomite.testing.sim_cluster import SimCluster, datacenter_of, rack_of
 from trio_dynomite.testing.stories.clients import Clients
 
-_PROBES = 200
+PROBES = 200
 """So many keys reach all ranges of a story's cluster."""
 
 
@@ -110,7 +110,7 @@ class Losses:
         self.unreached.clear()
         firsts = {datacenter_of(name): name for name in members}.values()
         self.groups = {
-            frozenset(self.cluster.replicas(name, str(at))) for name in firsts for at in range(_PROBES)
+            frozenset(self.cluster.replicas(name, str(at))) for name in firsts for at in range(PROBES)
         }
 
     def on(self, name: str) -> dict[str, Stored]:

@@ -9,11 +9,13 @@ from collections import Counter
 from contextlib import suppress
 from math import inf
 
+from trio_dynomite.cluster.bootstrap.creation import FORMER_SEEDS
 from trio_dynomite.cluster.bootstrap.recognition import GIVEN_UP
 from trio_dynomite.testing.mistakes import mistakes_in
 from trio_dynomite.testing.sim_cluster import datacenter_of, rack_of
 from trio_dynomite.testing.stories.impacts import CALM, Impact
 from trio_dynomite.testing.stories.limits import MEETING_S
+from trio_dynomite.testing.stories.losses import PROBES
 from trio_dynomite.testing.stories.stage import Stage
 from trio_dynomite.testing.stories.steps import actions, faults, requests
 from trio_dynomite.testing.stories.story import BrokenPromiseError, ImpossibleStepError
@@ -30,8 +32,8 @@ _FOUNDING_S = 5.0
 _TWO_CLUSTERS = "they are two"
 """If all data was given up, the cluster has another id."""
 _INCIDENTS = ("requests_fail", "writes_discarded", "disk_lost_data", "server_lost_data")
-_HARMLESS = (*_INCIDENTS, "seeds_unmet", "seeds_silent", "loss_accepted")
-"""Warnings that tell of the past, or of a file that could be better."""
+_HARMLESS = (*_INCIDENTS, "loss_accepted")
+"""Warnings that tell of the past."""
 
 
 def settle(stage: Stage) -> None:
@@ -126,16 +128,33 @@ def _operate(stage: Stage) -> None:
         stage.start(refused)
     elif _may_need_operator(stage) and (name := _asks_for(stage, "accept-loss")):
         blank = [name for name, loss in losses.of.items() if loss.is_blank and name in stage.members]
-        ready = [name for name in blank if not cluster.why_not_ready(name)]
+        ready = [name for name in blank if not cluster.why_not_ready(name) and _has_waiting_keys(stage, name)]
         if ready and stage.level("write") != requests.ONE:
             raise BrokenPromiseError("ready", f"{' '.join(ready)} lost data, and is ready while keys wait")
         _note(stage, f"accept-loss {name}")
         actions.accept_loss(stage, name)
     elif _may_need_operator(stage) and (name := _asks_for(stage, "create")):
+        if _says(stage, name, FORMER_SEEDS):
+            _delete_former_seeds(stage)
         _note(stage, f"create {name}")
         actions.create(stage, name)
     elif stage.strangers.seeds is not None and stage.serving:
         _remove_again(stage, stage.serving[0])
+
+
+def _has_waiting_keys(stage: Stage, name: str) -> bool:
+    """Whether a quorum read fails for a key of which this node is a replica."""
+    own = [key for key in map(str, range(PROBES)) if name in stage.cluster.replicas(name, key)]
+    return any([reply != 0 for reply in stage.cluster.ask_each(name, [f"EXISTS {key}" for key in own])])
+
+
+def _delete_former_seeds(stage: Stage) -> None:
+    hosts = list(map(stage.strangers.host_of, stage.members))
+    seeds = ",".join([host for host in stage.strangers.seeds or () if host in hosts])
+    _note(stage, f"set cluster.seeds {seeds}")
+    actions.set_(stage, "cluster.seeds", seeds)
+    actions.stop(stage, *stage.members)
+    stage.start(stage.members)
 
 
 def _given_up_and_refused(stage: Stage) -> list[str]:
