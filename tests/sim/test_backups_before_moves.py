@@ -215,6 +215,17 @@ def test_forgetting_the_last_copy_after_a_power_cut_accepts_its_loss_on_all_node
     assert lengths(cluster, "a1") == {100, 0}
 
 
+def test_restored_replicas_go_on_when_the_one_that_they_wait_for_is_removed_by_force():
+    cluster = with_keys("a1 b1 c1")
+    cluster.kill("c1")
+    go_back(cluster, {node: cluster.back_up(node) for node in ("a1", "b1")})
+
+    assert cluster.ask("a1", "CLUSTER FORGET c1 FORCE") == "OK"
+    settle(cluster)
+
+    assert set(cluster.ask_each("a1", [f"STRLEN {key}" for key in KEYS])) == {100}
+
+
 def lacking_a_moved_range():
     """a2 serves, and then hears that it has had more slots than its backup."""
     cluster = with_keys("a1 a2")

@@ -64,11 +64,13 @@ def test_the_first_node_after_a_full_stop_is_ready_and_refuses_quorum_writes(fir
 
 
 @pytest.mark.thorough
-@pytest.mark.parametrize("seeds", ["a1 b1 c1", "a1"])
-@pytest.mark.parametrize("loss", ["", "change-storage a1 memory"], ids=["disk kept", "disk lost"])
+@pytest.mark.parametrize(
+    ("loss", "seeds"),
+    [("", "a1 b1 c1"), ("", "a1"), ("change-storage a1 memory", "a1")],  # with other seeds, it would wait
+)
 def test_a_node_that_collects_tombstones_alone_deletes_no_keys_of_stopped_nodes(loss, seeds):
     # If it begins a new cluster, it can drop the last transactions: see `docs/rare-failures.md`.
-    pause = "wait 0.1" if loss and seeds == "a1" else ""
+    pause = "wait 0.1" if loss else ""
     stop = f"write; kill a1; wait 1.5; write b1; {pause}; kill"
     outcome = check(
         f"{stop}; {loss}; start a1; wait 5; delete-beside a1; wait 5; start b1 c1",

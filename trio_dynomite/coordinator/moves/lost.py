@@ -7,7 +7,8 @@
 3. An epoch is **forced** only if the voters have no majority. Only `force` makes one.
 4. A node makes no epoch that could replace a better one: if it may not know the ring, or reaches only a
    minority of the other voters. It then only marks the member as forgotten, which owns nothing
-   (`cluster/map/known_map.py`), and the voters follow when they can.
+   (`cluster/map/known_map.py`), and the voters follow when they can. So it does if they cannot vote because
+   they wait for that member's data.
 """
 
 from __future__ import annotations
@@ -75,10 +76,13 @@ class LostNodes:
             return
         if accepts_loss and (needed or self._lacks_quorum_without(name)):
             done = partial(self._give_up_disk, name, done)
+        counting = [one for one, fitness in roster.running().items() if fitness.counts_for_quorums]
         if not (name in roster.peers and base.share(name) and self._may_decide({*voters} - {name}, answers)):
             admission.forget(name, done)
         elif not is_majority(answers, voters):
             force(roster, self.members, [name], self._without(name, self.members.epochs.draft()))
+            admission.forget(name, done)
+        elif needed and not is_majority(counting, voters):
             admission.forget(name, done)
         elif needed or self._is_any_stuck(answers) or not changes.has_heirs(base, name):
             admission.give_up(name)
