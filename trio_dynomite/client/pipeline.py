@@ -198,12 +198,14 @@ class AsyncPipeline(PipelineCommands[S]):
         found: list[Any] = [ResponseError(_UNSENT)] * len(requests)
         failed_at = len(requests)
         for part in parts:
-            if sent := {at: request for at, request in part.items() if at < failed_at}:
-                replies = await client._send_together([*sent.values()], monotonic(), has_writes=has_writes)
-                for at, reply in zip(sent, _with_exceptions(replies), strict=True):
-                    found[at] = reply
-                    if at < failed_at and _is_failure(reply):
-                        failed_at = at
+            sent = {at: request for at, request in part.items() if at < failed_at}
+            if not sent:
+                continue
+            replies = await client._send_together([*sent.values()], monotonic(), has_writes=has_writes)
+            for at, reply in zip(sent, _with_exceptions(replies), strict=True):
+                found[at] = reply
+                if at < failed_at and _is_failure(reply):
+                    failed_at = at
         return found
 
     async def _transact(self, items: Sequence[Item]) -> list[Any]:

@@ -93,7 +93,8 @@ class QuorumCheck:
             if 2 * len(unsure) > len(names):
                 doubtful |= unsure
         has_only_copy = (roster.node.name,) in [one.placement.all for one in roster.own.ring.ranges]
-        if (doubtful or has_only_copy) and roster.store.keeps_every_write and self.data_ring.may_predate_moves:
+        is_backup = roster.store.keeps_every_write and self.data_ring.may_predate_moves
+        if is_backup and (doubtful or has_only_copy):
             unconfirmed = self._unconfirmed()  # they may have got these slots since the backups
             doubtful, read = doubtful | unconfirmed, read - unconfirmed
         return self.losses.why_wait(doubtful, lambda name: name not in read)
