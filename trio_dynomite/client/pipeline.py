@@ -198,7 +198,7 @@ class AsyncPipeline(PipelineCommands[S]):
         found: list[Any] = [ResponseError(_UNSENT)] * len(requests)
         failed_at = len(requests)
         for part in parts:
-            sent = {at: request for at, request in part.items() if at < failed_at}
+            sent: rounds.Round = {at: request for at, request in part.items() if at < failed_at}
             if not sent:
                 continue
             replies = await client._send_together([*sent.values()], monotonic(), has_writes=has_writes)
