@@ -142,6 +142,9 @@ class SimDisk:
         store.is_restored = bool(stamps)
         return store
 
+    def note_run(self) -> None:
+        """Note that a run has begun. As in a process, call it after the signs of a loss were stored."""
+
     def _write(self, write: Callable[[Item], None], item: Item) -> None:
         write(item)
         if item is Item.UNCOMMITTED:

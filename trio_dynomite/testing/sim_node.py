@@ -265,6 +265,8 @@ class SimNode:
         self._note_run()
         self.coordinator.keyspace.clock.observe(self.coordinator.store.newest)
         self.coordinator.failover.set_state(NodeState.JOINING)
+        if self.disk is not None:
+            self.disk.note_run()
         self.raw.gossip.send = self._send_datagram if self.view is None else None
         self.coordinator.cluster.tick()  # as in a process, before the first call
         run_number = self.run_number

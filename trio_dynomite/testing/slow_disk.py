@@ -126,11 +126,14 @@ class SlowDisk(SimDisk):
         )
         store.fetcher.reader, store.name_lists = self, partial(DiskNameLists, self._path)
         store.start = store.start.after(self._last, b"", engine="", place="", boot=str(self._boots))
-        self._last = LastRun("", COMPLETE if self.is_synced else WRITTEN, str(self._boots))
         Syncing(store, lambda act: act())  # it sets `sync_now`; its task needs threads, so `_sync` is that
         self._sync_now = store.sync_now
         store.sync, store.sync_now = partial(self._sync, store), partial(self._sync_in_turn, store)
         return store
+
+    def note_run(self) -> None:
+        """As in `SimDisk`."""
+        self._last = LastRun("", COMPLETE if self.is_synced else WRITTEN, str(self._boots))
 
     def _sync_in_turn(self, store: RocksStore) -> None:
         if store.begin_sync() is not None:
