@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Generator, Iterable, Sequence
+from collections.abc import Generator, Sequence
 from itertools import groupby
 from time import monotonic
 from typing import Any, Self
@@ -192,7 +192,7 @@ class AsyncPipeline(PipelineCommands[S]):
             redis_cluster.put_together(replies, divided, len(items)) if divided else replies
         )
 
-    async def _send_rounds(self, parts: Iterable[rounds.Round], requests: Sequence[Request]) -> list[Any]:
+    async def _send_rounds(self, parts: rounds.Rounds, requests: Sequence[Request]) -> list[Any]:
         """Send round after round. Nothing behind a failure is sent later, or it could overtake that."""
         client, has_writes = self._client, not all([command.is_read for command, _, _ in requests])
         found: list[Any] = [ResponseError(_UNSENT)] * len(requests)
@@ -201,7 +201,9 @@ class AsyncPipeline(PipelineCommands[S]):
             sent: rounds.Round = {at: request for at, request in part.items() if at < failed_at}
             if not sent:
                 continue
-            replies = await client._send_together([*sent.values()], monotonic(), has_writes=has_writes)
+            started = monotonic()
+            replies = await client._send_together([*sent.values()], started, has_writes=has_writes)
+            parts.note((monotonic() - started) / client._timeout)
             for at, reply in zip(sent, _with_exceptions(replies), strict=True):
                 found[at] = reply
                 if at < failed_at and _is_failure(reply):

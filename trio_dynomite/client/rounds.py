@@ -1,12 +1,14 @@
 """Divide a long or ordered pipeline into **rounds**, which are sent one after another.
 
-Each round has its own timeout, so the length of a pipeline does not decide whether it succeeds.
-
-A node keeps the order within a connection, but pays for it with waits or with transactions across shards.
-So many jobs go straight to their primaries instead: first their data, and then their pushes.
+1. Each round has its own timeout, and its size follows the pace of the cluster. So a pipeline that makes
+   progress does not fail, however long it is, and however many others run.
+2. A node keeps the order within a connection, but pays for it with waits or with transactions across shards.
+   So many jobs go straight to their primaries instead: first their data, and then their pushes.
 """
 
 from collections.abc import Iterator, Sequence
+
+from attrs import define
 
 from trio_dynomite.client.batches import Request
 from trio_dynomite.client.extras import Item
@@ -14,17 +16,55 @@ from trio_dynomite.client.extras import Item
 Round = dict[int, Request]
 """Requests by their positions in the pipeline."""
 
-_COMMANDS_MAX, _BYTES_MAX = 5000, 4 << 20
-"""A round of this size ends well within a timeout, also on disks."""
-_AT_ONE_NODE_MAX = 200
-"""The same, if each command may need several shards."""
-_WORTH_A_ROUND = 16
-"""If rounds have fewer commands on average, one node keeps their order faster."""
+_FIRST, _LEAST, _MOST = 1000, 100, 10_000
+"""The work of a round, in short writes to disk."""
+_BYTES_A_WRITE, _AT_ONE_NODE, _ACROSS_SHARDS = 1000, 5, 125
+"""So many bytes are as much work as such a write. A command that may wait, or need locks, is so many."""
+_QUICK, _SLOW = 0.05, 0.1
+"""Shares of the timeout. After a quicker round, the next has twice the work, and after a slower one, half."""
+_WORTH_A_STAGE = 16
+"""If stages have fewer commands on average, one node keeps their order faster."""
+
+
+@define(eq=False)
+class Rounds:
+    """Those of one pipeline. Call `note` after each."""
+
+    stages: Sequence[Round]
+    """No round has requests of two stages."""
+    is_at_one_node: bool = False
+    _work_max: int = _FIRST
+
+    def __iter__(self) -> Iterator[Round]:
+        for stage in self.stages:
+            part: Round = {}
+            work = 0
+            for at, request in stage.items():
+                if work >= self._work_max:
+                    yield part
+                    part, work = {}, 0
+                part[at] = request
+                work += self._work_of(request)
+            yield part
+
+    def _work_of(self, request: Request) -> int:
+        command, _, data = request
+        work = 1
+        if self.is_at_one_node:
+            work = _ACROSS_SHARDS if command.is_script or command.has_several_keys else _AT_ONE_NODE
+        return work + len(data) // _BYTES_A_WRITE
+
+    def note(self, share: float) -> None:
+        """Note that a round has taken this share of its timeout."""
+        if share < _QUICK:
+            self._work_max = min(self._work_max * 2, _MOST)
+        elif share > _SLOW:
+            self._work_max = max(self._work_max // 2, _LEAST)
 
 
 def is_short(requests: Sequence[Request]) -> bool:
-    """Whether commands whose order does not matter across nodes fit into one round."""
-    return len(requests) <= _COMMANDS_MAX and sum([len(one) for _, _, one in requests]) <= _BYTES_MAX
+    """Whether commands whose order does not matter across nodes fit into the first round."""
+    return len(requests) + sum([len(data) // _BYTES_A_WRITE for _, _, data in requests]) <= _FIRST
 
 
 def is_ordered(items: Sequence[Item]) -> bool:
@@ -42,32 +82,20 @@ def is_ordered(items: Sequence[Item]) -> bool:
     return has_keyless and bool(writes)
 
 
-def in_any_order(requests: Sequence[Request]) -> Iterator[Round]:
+def in_any_order(requests: Sequence[Request]) -> Rounds:
     """Return rounds that keep the order only at each place."""
-    return _cut(dict(enumerate(requests)), _COMMANDS_MAX)
+    return Rounds([dict(enumerate(requests))])
 
 
-def in_order(items: Sequence[Item], requests: Sequence[Request]) -> Iterator[Round]:
+def in_order(items: Sequence[Item], requests: Sequence[Request]) -> Rounds:
     """Return rounds that keep the order of a connection."""
     if all(map(_has_one_place, items)):
-        rounds = _data_before_pushes(requests)
-        if len(rounds) * _WORTH_A_ROUND <= len(requests):
-            return (part for one in rounds for part in _cut(one, _COMMANDS_MAX))
+        stages = _data_before_pushes(requests)
+        if len(stages) * _WORTH_A_STAGE <= len(requests):
+            return Rounds(stages)
     place = requests[0][1]
-    at_one_node = {at: (command, place, request) for at, (command, _, request) in enumerate(requests)}
-    return _cut(at_one_node, _AT_ONE_NODE_MAX)
-
-
-def _cut(whole: Round, commands_max: int) -> Iterator[Round]:
-    part: Round = {}
-    size = 0
-    for at, request in whole.items():
-        if len(part) == commands_max or size > _BYTES_MAX:
-            yield part
-            part, size = {}, 0
-        part[at] = request
-        size += len(request[2])
-    yield part
+    whole = {at: (command, place, data) for at, (command, _, data) in enumerate(requests)}
+    return Rounds([whole], is_at_one_node=True)
 
 
 def _has_one_place(item: Item) -> bool:
@@ -77,17 +105,17 @@ def _has_one_place(item: Item) -> bool:
 
 def _data_before_pushes(requests: Sequence[Request]) -> list[Round]:
     """Let commands overtake earlier pushes, except those at their own place or of another kind."""
-    rounds: list[Round] = [{}, {}]
+    stages: list[Round] = [{}, {}]
     kind, pushed = "", set[int]()
     for at, request in enumerate(requests):
         command, place, _ = request
         if pushed and (command.announces != kind if command.announces else place in pushed):
-            rounds += [{}, {}]
+            stages += [{}, {}]
             pushed.clear()
         if command.announces:
             kind = command.announces
             pushed.add(place)
-            rounds[-1][at] = request
+            stages[-1][at] = request
         else:
-            rounds[-2][at] = request
-    return [one for one in rounds if one]
+            stages[-2][at] = request
+    return [one for one in stages if one]

@@ -8,7 +8,8 @@ from typing import Any
 import pytest
 import redis
 
-from trio_dynomite.client import errors
+from trio_dynomite.client import errors, rounds
+from trio_dynomite.client.commands import COMMANDS
 from trio_dynomite.client.sync import Dynomite
 from trio_dynomite.client.testing import FakeCluster
 
@@ -108,7 +109,7 @@ def test_long_pipeline_through_one_node_ends_at_a_failure(cluster: FakeCluster, 
 
 
 @pytest.mark.parametrize(
-    ("total", "size", "in_first"), [(5003, 1, 5000), (7, 1 << 20, 4)], ids=["many", "large"]
+    ("total", "size", "in_first"), [(1003, 1, 1000), (7, 300_000, 4)], ids=["many", "large"]
 )
 def test_long_pipeline_goes_in_rounds(
     cluster: FakeCluster, db: Any, total: int, size: int, in_first: int
@@ -123,3 +124,12 @@ def test_long_pipeline_goes_in_rounds(
     key = key_of(cluster, db, "node1")
     cluster.lose_answers("node1", "APPEND")
     assert [str(reply).startswith("SKIPPED") for reply in appended(key)].index(True) == in_first
+
+
+def test_rounds_follow_the_pace_of_the_cluster() -> None:
+    whole = dict.fromkeys(range(1000), (COMMANDS["del"], 0, b"DEL a b"))
+    parts, sizes = rounds.Rounds([whole], is_at_one_node=True), []
+    for part, share in zip(parts, [0.01] * 5 + [0.07] + [0.5] * 9, strict=False):
+        sizes.append(len(part))
+        parts.note(share)
+    assert sizes == [8, 16, 32, 64, 80, 80, 80, 40, 20, 10, 5, 3, 2, 1, 1]
