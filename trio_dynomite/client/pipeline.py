@@ -27,16 +27,12 @@ from trio_dynomite.client.errors import (
 )
 from trio_dynomite.client.extras import Item
 from trio_dynomite.client.link import Link, Way
-from trio_dynomite.client.sending import Sender
+from trio_dynomite.client.sending import MANY_WORDS, Sender
 from trio_dynomite.client.spec import S
 from trio_dynomite.client.wire import as_key, pack, packed
 
 _MOVING = ("MOVED ", "ASK ", "TRYAGAIN ")
 _OF_THE_CLUSTER = ("NOREPLICAS ", "TIMEOUT ", "OVERLOADED ", "MISCONF ", "SKIPPED ")
-_SKIPPED = (
-    "SKIPPED an earlier write of this pipeline has failed, and this request may announce it;"
-    " nothing was done, send both again"
-)
 _UNSENT = "SKIPPED an earlier command of this pipeline has failed, so this one was not sent"
 _CROSSSLOT = (
     "CROSSSLOT in a Redis Cluster, the keys of a transaction must have the same {tag}; nothing was executed"
@@ -135,7 +131,7 @@ class AsyncPipeline(PipelineCommands[S]):
         ]
 
     async def _send(self, items: Sequence[Item]) -> list[Any]:
-        """Send commands together. Those that block run alone, after all earlier ones."""
+        """Send commands together. Those that block or have very many keys run alone, after earlier ones."""
         if not any([command.is_special or key is None for command, _, key, _ in items]):
             return await self._send_together(items)
         for _, words, _, _ in items:
@@ -144,13 +140,10 @@ class AsyncPipeline(PipelineCommands[S]):
         found: list[Any] = []
         for is_alone, group in groupby(items, self._runs_alone):
             for some in [[item] for item in group] if is_alone else [list(group)]:
-                # A node refuses what may announce a failed write only if it gets both together.
-                has_failure = any(map(_is_failed_write, items, found))
-                are_skipped = [has_failure and _may_announce(command) for command, _, _, _ in some]
-                sent = [item for item, skips in zip(some, are_skipped, strict=True) if not skips]
-                send = self._send_alone if is_alone else self._send_together
-                replies = iter(await send(sent) if sent else ())
-                found += [ResponseError(_SKIPPED) if skips else next(replies) for skips in are_skipped]
+                replies = await (self._send_alone(some) if is_alone else self._send_together(some))
+                found += replies
+                if any(map(_is_failure, replies)):
+                    return found + [ResponseError(_UNSENT)] * (len(items) - len(found))
         return found
 
     async def _send_alone(self, items: Sequence[Item]) -> list[Any]:
@@ -163,7 +156,9 @@ class AsyncPipeline(PipelineCommands[S]):
     def _runs_alone(self, item: Item) -> bool:
         command, words, _, _ = item
         is_scan = command.spread == "scan" and self._client._core.directory.is_redis_cluster
-        return is_scan or command.name in SETTINGS or (command.blocks and bool(command.blocks_s(words)))
+        if is_scan or command.name in SETTINGS or (command.has_several_keys and len(words) > MANY_WORDS):
+            return True
+        return command.blocks and bool(command.blocks_s(words))
 
     async def _send_together(self, items: Sequence[Item]) -> list[Any]:
         client, started = self._client, monotonic()
@@ -212,15 +207,15 @@ class AsyncPipeline(PipelineCommands[S]):
 
     async def _transact(self, items: Sequence[Item]) -> list[Any]:
         requests = [pack("MULTI"), *[packed(words) for _, words, _, _ in items], pack("EXEC")]
-        client, started = self._client, monotonic()
+        client, started, total = self._client, monotonic(), sum([len(item[1]) for item in items])
         if self._link is not None:
-            replies = await self._on_watching(TRANSACTION, requests)
+            replies = await self._on_watching(TRANSACTION, requests, words=total)
         else:
             place_of = (await client._connected(started)).place_of
             places = [place_of(as_key(key)) for _, _, key, _ in items if key is not None] or [0]
             if client._core.directory.is_redis_cluster and len(set(places)) > 1:
                 raise ResponseError(_CROSSSLOT)
-            replies = (await client._exchange(TRANSACTION, places[0], requests, started)).replies
+            replies = (await client._exchange(TRANSACTION, places[0], requests, started, words=total)).replies
         if isinstance(replies[0], Exception) and not all(isinstance(one, Exception) for one in replies):
             raise OutcomeUnknown(f"MULTI was refused, so the commands have run one by one: {replies[0]}")
         if self._link is not None and not isinstance(replies[0], Exception):
@@ -277,19 +272,23 @@ class AsyncPipeline(PipelineCommands[S]):
             exchange = await client._exchange(command, self._place, requests, started, Way.ALONE)
             self._link, (reply,) = exchange.link, exchange.replies
         else:
-            (reply,) = await self._on_watching(command, requests, command.blocks_s(words))
+            (reply,) = await self._on_watching(command, requests, command.blocks_s(words), len(words))
         if isinstance(reply, Exception):
             raise of_reply(str(reply))
         return reply
 
-    async def _on_watching(self, command: Command, requests: list[bytes], blocks_s: float = 0.0) -> list[Any]:
+    async def _on_watching(
+        self, command: Command, requests: list[bytes], blocks_s: float = 0.0, words: int = 0
+    ) -> list[Any]:
         """Send requests on the connection that watches. Raises WatchError if it can no longer do that."""
         assert self._link is not None
         client, why = self._client, "its connection has ended"
         try:
             if not self._is_lost:
                 replies = (
-                    await client._exchange(command, 0, requests, monotonic(), self._link, blocks_s)
+                    await client._exchange(
+                        command, 0, requests, monotonic(), self._link, blocks_s, words=words
+                    )
                 ).replies
                 is_refused = isinstance(replies[-1], Exception) and not command.is_script
                 refusal = str(first_error(replies)) if is_refused else ""
@@ -318,14 +317,6 @@ class AsyncPipeline(PipelineCommands[S]):
     async def aclose(self) -> None:
         """As `reset`."""
         await self.reset()
-
-
-def _may_announce(command: Command) -> bool:
-    return bool(command.announces) or (command.is_script and not command.is_read)
-
-
-def _is_failed_write(item: Item, reply: Any) -> bool:
-    return not item[0].is_read and _is_failure(reply)
 
 
 def _is_failure(reply: Any) -> bool:

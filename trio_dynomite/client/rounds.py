@@ -18,8 +18,10 @@ Round = dict[int, Request]
 
 _FIRST, _LEAST, _MOST = 1000, 100, 10_000
 """The work of a round, in short writes to disk."""
-_BYTES_A_WRITE, _AT_ONE_NODE, _ACROSS_SHARDS = 1000, 5, 125
-"""So many bytes are as much work as such a write. A command that may wait, or need locks, is so many."""
+_AT_ONE_NODE, _ACROSS_SHARDS = 5, 125
+"""The work of a command that may wait for earlier ones, and of one that may need several shards."""
+_BYTES_A_WRITE, _KEY_BYTES_A_WRITE = 1000, 10
+"""So many bytes add the work of a write: of values, and of keys that may need locks."""
 _QUICK, _SLOW = 0.05, 0.1
 """Shares of the timeout. After a quicker round, the next has twice the work, and after a slower one, half."""
 _WORTH_A_STAGE = 16
@@ -49,10 +51,11 @@ class Rounds:
 
     def _work_of(self, request: Request) -> int:
         command, _, data = request
-        work = 1
-        if self.is_at_one_node:
-            work = _ACROSS_SHARDS if command.is_script or command.has_several_keys else _AT_ONE_NODE
-        return work + len(data) // _BYTES_A_WRITE
+        if not self.is_at_one_node:
+            return 1 + len(data) // _BYTES_A_WRITE
+        if command.has_several_keys or not (command.key or command.announces):
+            return _ACROSS_SHARDS + len(data) // _KEY_BYTES_A_WRITE
+        return _AT_ONE_NODE + len(data) // _BYTES_A_WRITE
 
     def note(self, share: float) -> None:
         """Note that a round has taken this share of its timeout."""

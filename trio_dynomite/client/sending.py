@@ -27,6 +27,9 @@ from trio_dynomite.client.topology import Address, Topology
 from trio_dynomite.client.wire import Encoder, as_key, pack, packed
 
 _PING, _LAST = COMMANDS["ping"], COMMANDS["xrevrange"]
+MANY_WORDS = 10_000
+"""Keys and values that several shards take about a second to lock and write. A request with more has one
+timeout for each so many, and a connection of its own, so that it delays no other caller."""
 
 
 class Sender(AsyncCommands[S]):
@@ -90,6 +93,9 @@ class Sender(AsyncCommands[S]):
         topology = core.directory.topology or await self._connected(started)
         if (command.is_special or key is None) and self._is_unusual(command, words):
             reply = await self._send_unusual(command, words, key, started)
+        elif command.has_several_keys and len(words) > MANY_WORDS:
+            place, request = topology.place_of(as_key(b"" if key is None else key)), packed(words)
+            (reply,) = (await self._exchange(command, place, [request], started, words=len(words))).replies
         else:
             if key is None:
                 place = 0 if command.spread == "scan" else core.anywhere()
@@ -182,9 +188,14 @@ class Sender(AsyncCommands[S]):
         way: Way | Link = Way.SHARED,
         blocks_s: float = 0.0,
         reword: Callable[[float], bytes] | None = None,
+        *,
+        words: int = 0,
     ) -> Exchange:
-        """Send requests in one piece, to a place or on a reserved connection. Returns with all replies."""
-        io, deadline = self._io.begin(), started + self._timeout
+        """Send requests in one piece, to a place or on a reserved connection. Returns with all replies.
+
+        `words` counts those of all requests, if they may be many."""
+        io, deadline = self._io.begin(), started + self._timeout * max(1, words / MANY_WORDS)
+        way = Way.ALONE if words > MANY_WORDS and way is Way.SHARED else way
         core, kind = io.core, way if isinstance(way, Way) else Way.PINNED
         final = io.new_call(core, self._level, WHOLE, place, b"", started, deadline + blocks_s)
         exchange = Exchange(

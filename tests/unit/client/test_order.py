@@ -51,10 +51,10 @@ def test_push_behind_a_failed_write_is_skipped_also_after_a_blocking_command(
 ) -> None:
     job = key_of(cluster, db, "node1")
     cluster.lose_answers("node1", "HSET")
-    queue = db.pipeline().hset(job, "to", "ada").blpop("other", 0.01).lpush("jobs", 17).set("plain", 1)
-    written, popped, pushed, is_set = queue.execute(raise_on_error=False)
+    queue = db.pipeline().hset(job, "to", "ada").blpop("other", 0.01).lpush("jobs", 17)
+    written, *others = queue.execute(raise_on_error=False)
     assert isinstance(written, errors.OutcomeUnknown)
-    assert (popped, str(pushed).split()[0], is_set, db.llen("jobs")) == (None, "SKIPPED", True, 0)
+    assert ([str(error).split()[0] for error in others], db.llen("jobs")) == (["SKIPPED"] * 2, 0)
 
 
 def test_independent_commands_still_go_to_their_primaries(cluster: FakeCluster, db: Any) -> None:
@@ -133,3 +133,14 @@ def test_rounds_follow_the_pace_of_the_cluster() -> None:
         sizes.append(len(part))
         parts.note(share)
     assert sizes == [8, 16, 32, 64, 80, 80, 80, 40, 20, 10, 5, 3, 2, 1, 1]
+
+
+@pytest.mark.parametrize("how", ["alone", "pipeline", "transaction"])
+def test_request_with_many_keys_gets_more_time(cluster: FakeCluster, db: Any, how: str) -> None:
+    keys = [key_of(cluster, db, "node1")] * 29_999
+    view = db.at(timeout=0.1)
+    queue = view.pipeline(transaction=how == "transaction").delete(*keys)
+    assert db.pipeline().set(keys[0], 1).exists(*keys).execute() == [True, len(keys)]
+    cluster.pause("node1")
+    with pytest.raises(errors.ConnectionError, match=r"within 0\.3 s"):
+        view.delete(*keys) if how == "alone" else queue.execute()
