@@ -180,7 +180,11 @@ async def freeze(node: NodeProcess) -> None:
         await node.services.stop(name)
 
 
-async def test_read_repair_ends_its_comparisons_and_reads_continue(cluster: Cluster) -> None:
+async def test_read_repair_ends_its_comparisons_and_reads_continue(
+    cluster: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    # A comparison with a silent replica ends by itself after this time.
+    monkeypatch.setattr("trio_dynomite.cluster.links.link.LATE_S", 60.0)
     settings = cluster("ab", 'request = "60s"\n[repair]\nread_chance = 1.0')
     async with running(settings) as (a, b):
         repair, key = a.coordinator.router.read_repair, own_key(a)
