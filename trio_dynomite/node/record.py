@@ -58,13 +58,14 @@ class Record:
             return f"{self.path} cannot be written ({_why(error)}), so a cluster may exist without it"
         return ""
 
-    def keep(self, recorded: Recorded) -> None:
-        """Record the cluster durably, or note the `failure`."""
+    def keep(self, recorded: Recorded | None) -> None:
+        """Record the cluster durably, or with None delete its line. Or note the `failure`."""
         self.failure = ""
         try:
             clusters = self._read()
             if clusters.get(self.name) != recorded:
-                self._write(clusters | {self.name: recorded})
+                clusters.pop(self.name, None)
+                self._write(clusters if recorded is None else clusters | {self.name: recorded})
         except (OSError, ValueError) as error:
             # In a read-only directory, `objection` protects the data without the file.
             if not (isinstance(error, OSError) and error.errno in _READ_ONLY):
@@ -83,6 +84,9 @@ class Record:
         return {line[3]: Recorded(int(line[1], 16), line[2] == "several") for line in lines if line}
 
     def _write(self, clusters: dict[str, Recorded]) -> None:
+        if not clusters:  # an empty file would count as damaged
+            self.path.unlink(missing_ok=True)
+            return
         # Unlike with `write_whole`, several processes may write at once.
         fd, draft = tempfile.mkstemp(dir=self.path.parent, prefix=f".{self.path.name}.")
         try:

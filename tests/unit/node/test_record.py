@@ -38,6 +38,11 @@ def test_a_cluster_with_another_name_begins_and_keeps_the_first_one_recorded(rec
     assert record.objection()
     assert other.objection()
 
+    record.keep(None)
+    assert (record.objection(), other.find()) == ("", Recorded(2, has_peers=True))
+    other.keep(None)
+    assert not record.path.exists()
+
 
 def test_only_a_change_is_written(record: Record) -> None:
     record.keep(Recorded(1, has_peers=True))

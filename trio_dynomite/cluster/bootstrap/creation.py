@@ -50,8 +50,8 @@ class Creation:
     """Stores the identity."""
     why_only_by_command: Callable[[], str] = lambda: ""
     """Why this machine cannot tell that there was no cluster before; "" if it can."""
-    record: Callable[[Recorded], None] = lambda recorded: None
-    """Records a cluster that keeps data, apart from that data."""
+    record: Callable[[Recorded | None], None] = lambda recorded: None
+    """Records a cluster that keeps data, apart from that data. None: it has become a cache."""
     recorded: Recorded | None = None
     """What this machine's record has said at the start, or this node has written since."""
     _refusal: str = ""
@@ -81,8 +81,10 @@ class Creation:
         """Let the machine know that the cluster exists, and whether it has other nodes."""
         is_behind = self.roster.own.data.is_recovering or not self.roster.has_served
         has_peers = bool(self.roster.peers) or (self.has_forgotten_peers and is_behind)
-        now = Recorded(self.identity.cluster, has_peers)
-        if self.identity.founders and now != self.recorded and not self.is_cache:
+        now: Recorded | None = Recorded(self.identity.cluster, has_peers)
+        if self.is_cache:  # a node in memory knows the engines of all others only when it serves
+            now = None if self.roster.has_served else self.recorded
+        if self.identity.founders and now != self.recorded:
             self.recorded = now
             self.record(now)
 
@@ -100,8 +102,7 @@ class Creation:
     @property
     def is_cache(self) -> bool:
         """Whether no member keeps data that another could copy."""
-        can_copy = self.roster.store.capabilities.is_scannable
-        return not (can_copy and any(map(self.members.stored.keeps_data, self.members.table.known)))
+        return not (self.roster.store.capabilities.is_scannable and self.members.stored.does_any_keep_data)
 
     @property
     def _is_empty(self) -> bool:

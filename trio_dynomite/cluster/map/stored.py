@@ -150,9 +150,18 @@ class StoredMembers:
         )
 
     @property
+    def _present(self) -> list[Member]:
+        return [one for one in self.table.known.values() if one.status is not Status.FORGOTTEN]
+
+    @property
+    def does_any_keep_data(self) -> bool:
+        """Whether this node keeps its data, or a member that is not forgotten does."""
+        return self.identity.is_durable or any([self.keeps_data(one.name) for one in self._present])
+
+    @property
     def _is_beside_disks(self) -> bool:
         """Whether this node's data ends with it, but another member has run, and may keep its own."""
-        present = [one for one in self.table.known.values() if one.status is not Status.FORGOTTEN]
+        present = self._present
         if not self.identity.founders:  # a file may list nodes that never ran
             present = [one for one in present if one.incarnation or one.is_durable]
         return not self.identity.is_durable and any([self.keeps_data(one.name) for one in present])
