@@ -84,7 +84,7 @@ def obstacle() -> str | None:
     if sys.platform != "linux":
         return "it needs Linux"
     if not Path(INCLUDE, "Python.h").exists():
-        return "Python.h is missing (on Debian and Ubuntu: apt-get install python3-dev)"
+        return "Python.h is missing (on Debian and Ubuntu: apt-get install python3.14-dev)"
     return None
 
 

@@ -61,11 +61,11 @@ install() {
     return "$result"
 }
 
-recent='import sys; sys.exit(sys.version_info < (3, 11))'
+recent='import sys; sys.exit(sys.version_info < (3, 14))'
 
-# The first Python that is recent enough and can do what the argument says.
+# The first Python that is recent enough and can do what the argument says. rocksdict has no build for 3.15.
 find_python() {
-    for python in ${PYTHON-} python3 python3.14 python3.13 python3.12 python3.11 python; do
+    for python in ${PYTHON-} python3.14 python3 python; do
         if "$python" -c "$1; $recent" 2>/dev/null; then return; fi
     done
     return 1
@@ -80,10 +80,10 @@ make_venv() {
         "$python" -m venv --clear --without-pip "$venv"
         "$python" -m pip --python "$venv/bin/python" install --quiet --disable-pip-version-check pip >&2
     elif find_python pass; then
-        echo "$python lacks the module ensurepip; on Debian and Ubuntu: apt-get install python3-venv" >&2
+        echo "$python lacks the module ensurepip; on Debian and Ubuntu: apt-get install python3.14-venv" >&2
         exit 2
     else
-        echo "Python 3.11 or newer is needed, and is not on PATH." >&2
+        echo "Python 3.14 is needed, and is not on PATH." >&2
         exit 2
     fi
 }

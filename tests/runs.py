@@ -69,7 +69,7 @@ def _ignoring(*paths: str) -> list[str]:
 
 
 _CAN_SANITIZE = os.environ.get("TRIO_DYNOMITE_NATIVE") != "0" and all(
-    map(shutil.which, ("gcc", "python3-config"))
+    map(shutil.which, ("gcc", "python3.14-config"))
 )
 _SANITIZED = (
     "tests/conformance/test_native.py",

@@ -4,7 +4,7 @@
 #       -v data:/data -v config:/etc/trio-dynomite trio-dynomite
 # Clients need TLS. This prints their CA:
 #   docker exec db trio-dynomite certs ca /etc/trio-dynomite/cluster.toml
-ARG PYTHON=3.13
+ARG PYTHON=3.14
 FROM python:${PYTHON}-slim AS build
 # hadolint ignore=DL3008
 RUN apt-get update \

@@ -11,7 +11,6 @@ another command in front of its own, or with variables for the interpreter, gets
 from __future__ import annotations
 
 import atexit
-import ctypes
 import fcntl
 import gc
 import json
@@ -267,8 +266,7 @@ def _become(request: Request, received: Sequence[int], wanted: Sequence[int]) ->
     os.chdir(request.directory)
     if request.network:
         with open(f"/run/netns/{request.network}", "rb") as network:
-            if ctypes.CDLL(None, use_errno=True).setns(network.fileno(), 0):  # `os` has it since Python 3.12
-                raise OSError(ctypes.get_errno(), f"cannot enter {network.name}")
+            os.setns(network)
     # They wait above all others until the numbers that they shall have are free.
     above = max(*received, *wanted) + 1
     waiting = [fcntl.fcntl(fd, fcntl.F_DUPFD, above) for fd in received]

@@ -105,10 +105,8 @@ def password() -> str:
 
 
 def strict_context(ca: str = "ca.pem") -> ssl.SSLContext:
-    """A context with the checks of Python 3.13."""
-    context = ssl.create_default_context(cafile=ca)
-    context.verify_flags |= ssl.VERIFY_X509_STRICT
-    return context
+    """Python's default context, which checks certificates strictly."""
+    return ssl.create_default_context(cafile=ca)
 
 
 def plain_answer(host: str, port: int, request: bytes) -> bytes:

@@ -22,8 +22,8 @@ from trio_dynomite.testing.local import PATIENCE_S, wait_until
 
 NOT_RUN = {
     "need a container runtime or Kubernetes": r"(docker|helm|kubectl|\$run) |run=.kubectl |for pod in ",
-    "change the system": r"(systemctl|sudo|useradd|install|git tag) |(ln -s|python3 -m venv) /opt/",
-    "prepare the reader's shell": r"(mkdir|cd|python3 -m venv) ~/tutorial|\. \S*\.venv/bin/activate",
+    "change the system": r"(systemctl|sudo|useradd|install|git tag) |(ln -s|python3.14 -m venv) /opt/",
+    "prepare the reader's shell": r"(mkdir|cd|python3.14 -m venv) ~/tutorial|\. \S*\.venv/bin/activate",
     "need systemd": r"journalctl ",
     "need a package index": r"(/opt/\S+/)?pip (install|wheel) ",
     "need the history of a checkout": r"git show ",

@@ -71,7 +71,6 @@ def sections(engine: str, storage: Path) -> Sections:
 def unpack(engine: str, storage: Path) -> None:
     """Put the data of `engine` where a node finds it."""
     with tarfile.open(FOLDER / f"{engine}.tar.xz") as archive:
-        archive.extraction_filter = getattr(tarfile, "data_filter", None)  # since Python 3.11.4
         archive.extractall(storage)
 
 

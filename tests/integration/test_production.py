@@ -47,7 +47,7 @@ def test_three_machines_keep_a_write_through_a_stop_of_all(tmp_path: Path, hold_
     reader = Reader(tmp_path, ON_THREE_MACHINES, changes | {"./run": "trio-dynomite"})
     for folder in FOLDERS:
         (tmp_path / folder).mkdir()
-    assert reader.run("python3 --version").startswith("Python 3.")
+    assert reader.run("python3.14 --version").startswith("Python 3.14")
     reader.run("--for database --hosts 10.0.0.1", f"--port {port}")
     assert "the configuration is right" in reader.run("trio-dynomite check")
     reader.run("for host in")

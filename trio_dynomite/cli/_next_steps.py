@@ -34,9 +34,7 @@ def on_machines(setup: Setup, path: Path, ca: Path | None) -> Iterator[str]:
         [name for name in (path.name, setup.secret, setup.admin_token, setup.password) if name]
     )
     install = 'pip install ".[s3]"' if _has_bucket(setup) else "pip install ."
-    steps = [
-        ["Install a checkout on each machine, into a virtualenv of Python 3.11 to 3.14:", f"     {install}"]
-    ]
+    steps = [["Install a checkout on each machine, into a virtualenv of Python 3.14:", f"     {install}"]]
     copy = ["Copy these files into one directory on each machine, and keep them secret:", f"     {names}"]
     if setup.has_tls:
         steps.append(["Make the certificates here:", *_certificates(setup, path, "     ")])

@@ -227,7 +227,7 @@ def install_command(package: str) -> str:
     """Return the command that installs a package for this Python."""
     command = f"{quote(sys.executable)} -m pip install {package}"
     if package == "rocksdict" and sys.version_info >= (3, 15):  # it has no source package
-        return f"{command}  # if pip finds no version, install trio-dynomite with Python 3.11 to 3.14"
+        return f"{command}  # if pip finds no version, install trio-dynomite with Python 3.14"
     return command
 
 

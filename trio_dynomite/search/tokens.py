@@ -1,8 +1,7 @@
 """The tokens of the query language, and the values that they spell.
 
 A whole clause such as `@field:{a|b}` is one token, because each step in Python costs a microsecond. No
-repetition backtracks, so the time grows only with the length of the query. Repeated groups are atomic instead
-of possessive, because Python before 3.11.5 loses its place when a possessive group fails halfway.
+repetition backtracks, so the time grows only with the length of the query.
 """
 
 import re
@@ -15,8 +14,8 @@ QUERY_MAX = 1 << 20
 """The bytes of a query. A parameter that stands for a word or a tag counts each time."""
 
 _PARTS = {
-    b"word": rb"(?>(?:[\w\x80-\xff]++|\\.)+)",
-    b"quoted": rb'(?>(?:[^"\\]++|\\.)*)',
+    b"word": rb"(?:[\w\x80-\xff]++|\\.)++",
+    b"quoted": rb'(?:[^"\\]++|\\.)*+',
     b"number": rb"[-+]?(?:\$\w++|%b)" % NUMBER,
 }
 
@@ -26,18 +25,18 @@ def _pattern(pattern: bytes) -> re.Pattern[bytes]:
 
 
 _TOKEN = _pattern(rb"""
-    (?>(?: [\x00-\x20\x7f,.'!\#^&+/?`<>]++ | =+(?!>) )*)
+    (?: [\x00-\x20\x7f,.'!\#^&+/?`<>]++ | =+(?!>) )*+
     (?: @(?P<field>%(word)b) \s*+
-        (?: : \s*+ (?P<tags> \{ (?P<tag_list> (?>(?:[^}\\"]++ | \\. | "%(quoted)b")*) ) \} )
+        (?: : \s*+ (?P<tags> \{ (?P<tag_list> (?:[^}\\"]++ | \\. | "%(quoted)b")*+ ) \} )
           | : \s*+ (?P<range> \[ \s*+ (?P<above>\()? \s*+ (?P<low>%(number)b)
                               (?: [\s,]++ (?P<below>\()? \s*+ (?P<high>%(number)b) )? \s*+ \] )
           | : \s*+ (?P<near> \[ \s*+ (?i:VECTOR_RANGE) \s++ (?P<radius>%(number)b)
                              \s++ (?P<vector>\$\w++) \s*+ \] )
-          | (?P<scope> (?P<more_fields> (?>(?: \| \s*+ %(word)b \s*+ ){0,1023}) ) : (?! \s*+ [\[{] ) )
+          | (?P<scope> (?P<more_fields> (?: \| \s*+ %(word)b \s*+ ){0,1023}+ ) : (?! \s*+ [\[{] ) )
           | (?P<comparison> (?P<operator> [=!<>]= | [<>] ) \s*+ (?P<operand>%(number)b) (?![\w.]) ) )
       | (?P<end>\Z) | (?P<open>\() | (?P<close>\)) | (?P<or>\|) | (?P<optional>~)
-      | (?P<knn> => \s*+ \[ \s*+ (?i:KNN) \s (?P<knn_words> (?>(?:[^\]\\]++ | \\.)*) ) \] )
-      | (?P<attributes> => \s*+ \{ (?P<attribute_list> (?>(?:[^}\\]++ | \\.)*) ) \} )
+      | (?P<knn> => \s*+ \[ \s*+ (?i:KNN) \s (?P<knn_words> (?:[^\]\\]++ | \\.)*+ ) \] )
+      | (?P<attributes> => \s*+ \{ (?P<attribute_list> (?:[^}\\]++ | \\.)*+ ) \} )
       | (?P<missing> (?i:ismissing) \s*+ \( \s*+ @(?P<missing_field>%(word)b) \s*+ \) )
       | (?P<wildcard> w'[^']*+' )
       | (?P<fuzzy> %%++ \$? %(word)b %% )
@@ -49,15 +48,15 @@ _TOKEN = _pattern(rb"""
 TAG = _pattern(rb"""
     \s*+ (?: (?P<wildcard> w'[^']*+' )
            | (?P<left>\*)?
-             (?: "(?P<quoted>%(quoted)b)" | '(?P<single> (?>(?:[^'\\]++ | \\.)*) )' | (?P<parameter>\$\w++)
-               | (?P<plain> (?>(?: [^|*$"{\\\s]++ | \\. | \s++ (?![|*]|\Z) )+) ) )
+             (?: "(?P<quoted>%(quoted)b)" | '(?P<single> (?:[^'\\]++ | \\.)*+ )' | (?P<parameter>\$\w++)
+               | (?P<plain> (?: [^|*$"{\\\s]++ | \\. | \s++ (?![|*]|\Z) )++ ) )
              (?P<right>\*)? )
     \s*+ (?: (?P<more>\|) | \Z )
 """)
 NOT_ONLY_PLAIN_TAGS = re.compile(rb"""["'$*{]|\\[\\|\s]""")
 NAME = _pattern(rb"%(word)b")
-ATTRIBUTE = _pattern(rb"\s*+ \$(\w++) \s*+ : \s*+ ( (?>(?:[^;\s\\]++ | \\.)+) ) \s*+ (?: ;\s*+ | \Z )")
-KNN_WORD = _pattern(rb"(?>(?:[^\s\\]++ | \\.)+)")
+ATTRIBUTE = _pattern(rb"\s*+ \$(\w++) \s*+ : \s*+ ( (?:[^;\s\\]++ | \\.)++ ) \s*+ (?: ;\s*+ | \Z )")
+KNN_WORD = _pattern(rb"(?:[^\s\\]++ | \\.)++")
 
 
 def unescaped(text: bytes) -> bytes:

@@ -206,4 +206,4 @@ def test_the_command_that_installs_rocksdict_names_the_pythons_that_have_it(
 ) -> None:
     monkeypatch.setattr(checks, "sys", SimpleNamespace(executable=sys.executable, version_info=(3, minor, 0)))
 
-    assert ("Python 3.11 to 3.14" in checks.install_command(package)) == is_named
+    assert ("Python 3.14" in checks.install_command(package)) == is_named

@@ -237,8 +237,8 @@ def test_suggested_commands_use_the_program_name_that_was_typed(
     monkeypatch.setenv("PATH", str(tmp_path))
     assert _program.typed() == "trio-dynomite"
     monkeypatch.setattr(sys, "argv", ["/somewhere/trio_dynomite/__main__.py"])
-    monkeypatch.setattr(sys, "orig_argv", ["python3.11", "-m", "trio_dynomite"])
-    assert _program.typed() == "python3.11 -m trio_dynomite"
+    monkeypatch.setattr(sys, "orig_argv", ["python3.14", "-m", "trio_dynomite"])
+    assert _program.typed() == "python3.14 -m trio_dynomite"
     monkeypatch.setenv("DYNOMITE_RUN_AS", "./run")
     assert _program.typed() == "./run"
 
