@@ -48,7 +48,7 @@ class NativeCore(BuildHookInterface[BuilderConfig]):
         if obstacle():
             return []
         zig = "ziglang; platform_machine == 'x86_64' or platform_machine == 'aarch64'"
-        return ["cython~=3.1"] if compiler() else ["cython~=3.1", zig]
+        return ["cython~=3.3"] if compiler() else ["cython~=3.3", zig]
 
     def initialize(self, version: str, build_data: dict[str, Any]) -> None:
         """Compile, before the files of the wheel are collected."""
