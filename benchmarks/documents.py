@@ -80,7 +80,7 @@ def _samples(
         for load in loads:
             with load.connected() as run:
                 run(len(batches) * in_flight)
-        yield take_turns([*map(Side, sides, loads)], plan)
+        yield take_turns([*map(Side, sides, loads, strict=True)], plan)
 
 
 def _kvrocks(port: int) -> Command:

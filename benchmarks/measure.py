@@ -27,7 +27,7 @@ class Plan:
     scale: float = 1
     """Multiplies the amount of data."""
 
-    def longer(self) -> "Plan":
+    def longer(self) -> Plan:
         """The plan with turns twice as long, for a 99th percentile or to outweigh the cost of connecting."""
         return evolve(self, seconds=2 * self.seconds)
 

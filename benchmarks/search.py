@@ -164,7 +164,7 @@ def _requests(
     few, many, get = take_turns([narrow, wide, reads(plain, [("GET", "plain")])], plan)
     search = "FT.SEARCH", "items", "@group:{none}"
     loads = Writes(indexed[0].port, kind, count, search), Writes(plain[0].port, kind, count, ("PING",))
-    write, bare = take_turns([*map(Side, (indexed, plain), loads)], plan)
+    write, bare = take_turns([*map(Side, (indexed, plain), loads, strict=True)], plan)
     return {
         "narrow query / `GET`, µs": _medians_us(few, get),
         "wide query / `GET`, µs": _medians_us(many, get),

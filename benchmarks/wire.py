@@ -18,7 +18,7 @@ class Client:
         self.socket = socket.create_connection(("127.0.0.1", port), timeout=timeout_s)
         self._reader = hiredis.Reader()
 
-    def __enter__(self) -> "Client":
+    def __enter__(self) -> Client:
         return self
 
     def __exit__(

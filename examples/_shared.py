@@ -15,7 +15,7 @@ except ModuleNotFoundError as missing:
     )
 
 
-def connect(cluster: LocalCluster, stack: ExitStack, name: str, level: str | None = None) -> "redis.Redis":
+def connect(cluster: LocalCluster, stack: ExitStack, name: str, level: str | None = None) -> redis.Redis:
     """A redis-py client for one node, optionally with its own consistency level."""
     node = cluster[name]
     client = redis.Redis(
@@ -27,7 +27,7 @@ def connect(cluster: LocalCluster, stack: ExitStack, name: str, level: str | Non
     return client
 
 
-def attempt(what: str, client: "redis.Redis", *command: str) -> None:
+def attempt(what: str, client: redis.Redis, *command: str) -> None:
     """Run a command, and print its reply or its error."""
     try:
         reply = client.execute_command(*command)

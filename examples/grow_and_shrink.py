@@ -96,7 +96,7 @@ def value(version: int) -> bytes:
     return (b"%d" % version).ljust(VALUE_BYTES)
 
 
-def connect(port: int) -> "redis.Redis":
+def connect(port: int) -> redis.Redis:
     """A client that repeats nothing, so that every error shows."""
     never = redis.retry.Retry(redis.backoff.NoBackoff(), 0)
     return redis.Redis("127.0.0.1", port, retry=never, socket_timeout=PATIENCE_S)

@@ -50,7 +50,7 @@ class Step:
     """The client drops its keys by itself."""
     caches: Words | None = None
     """The read that has the same reply."""
-    queued: list["Step"] = field(factory=list)
+    queued: list[Step] = field(factory=list)
     """For EXEC, its commands."""
 
 

@@ -61,14 +61,14 @@ class Site:
         if effects:
             self.told.append(effects)
 
-    def hear(self, other: "Site", effects: Flat) -> None:
+    def hear(self, other: Site, effects: Flat) -> None:
         clock = self.keyspace.clock
         clock.observe(max(effects[3::FIELDS]) << NODE_BITS | other.id)
         gaps = self.keyspace.store.apply(other.id, effects)
         for key in gaps:
             self.learn(key, other)
 
-    def learn(self, key: bytes, other: "Site") -> None:
+    def learn(self, key: bytes, other: Site) -> None:
         slot = redis_slot(key)
         *_, payload, _ = record_effect(slot, key, other.keyspace.store.get(slot, key))
         record = unpack_record(payload)

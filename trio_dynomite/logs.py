@@ -93,7 +93,7 @@ class LineLogger:
         try:
             self.stream.write(line + "\n")
             self.stream.flush()
-        except (OSError, ValueError):
+        except OSError, ValueError:
             pass
 
     debug = info = warning = error = critical = msg

@@ -3,8 +3,6 @@
 Only the time of commands moves on, between two requests of a long turn (`Coordinator.keep_time`).
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 

@@ -4,8 +4,6 @@ One node of each datacenter keeps its data on disk, on a small file system of it
 clock of every node can be set, where libfaketime is installed.
 """
 
-from __future__ import annotations
-
 import glob
 import os
 from collections.abc import Iterator

@@ -4,8 +4,6 @@ them.
 Clocks jump while this runs, and each node expires keys by its own, so "shortly" is `SKEW_S`.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Iterator
 from typing import Any

@@ -6,8 +6,6 @@ survives: so such a node is killed only while all three know the same (`_is_whol
 happen meanwhile.
 """
 
-from __future__ import annotations
-
 import errno
 import itertools
 import random

@@ -5,8 +5,6 @@ Elements and counters are written through both datacenters at once; lists, strea
 which one datacenter's changes win, through one.
 """
 
-from __future__ import annotations
-
 import itertools
 import random
 from collections import Counter

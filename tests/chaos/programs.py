@@ -4,8 +4,6 @@ They send several requests at once, write under WATCH, try again, lose patience,
 away, and keep what they have read in a cache. They judge with what judges the clients of the simulator.
 """
 
-from __future__ import annotations
-
 import itertools
 import random
 from collections import Counter

@@ -5,8 +5,6 @@ version before it asks, and must find that one or a newer one. After a write who
 is left alone (that write may come true at any time later), and only its last two values may be found.
 """
 
-from __future__ import annotations
-
 import random
 from collections import deque
 from collections.abc import Iterator

@@ -6,8 +6,6 @@ address from which it came, and is passed on from the announced address of whoev
 connection that are cut wait, as TCP would send them again; datagrams are lost.
 """
 
-from __future__ import annotations
-
 import os
 import socket
 import struct
@@ -138,7 +136,7 @@ class RelayLab(Cuts):
                     return
                 await self._until_open((caller, host))
                 far = await trio.open_tcp_stream(self.address(host), PEER_PORT)
-            except (trio.BrokenResourceError, trio.ClosedResourceError, OSError):
+            except trio.BrokenResourceError, trio.ClosedResourceError, OSError:
                 return
             await self._pass(Passage(near, far, (caller, host)), first)
 
@@ -170,7 +168,7 @@ class RelayLab(Cuts):
                 if not data:
                     break
             await self._until_open(pair)
-        except (trio.BrokenResourceError, trio.ClosedResourceError, OSError):
+        except trio.BrokenResourceError, trio.ClosedResourceError, OSError:
             pass
         nursery.cancel_scope.cancel()
 

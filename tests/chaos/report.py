@@ -1,7 +1,5 @@
 """The tables of a run: faults, writes, and what was broken."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from tests.chaos.registers import Registers

@@ -1,7 +1,5 @@
 """A run: load from all sides, faults, then peace; and the verdict with its tables."""
 
-from __future__ import annotations
-
 import random
 import subprocess
 import sys

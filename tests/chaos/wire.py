@@ -5,8 +5,6 @@ it did not say, or said that it does not know. An error that belongs to none of 
 broken promise.
 """
 
-from __future__ import annotations
-
 import enum
 import itertools
 import random
@@ -92,7 +90,7 @@ class Wire:
                         self.reader.feed(data)
                     else:
                         break
-        except (trio.BrokenResourceError, trio.ClosedResourceError, OSError, trio.TooSlowError):
+        except trio.BrokenResourceError, trio.ClosedResourceError, OSError, trio.TooSlowError:
             pass
         return replies
 

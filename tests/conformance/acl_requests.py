@@ -15,7 +15,7 @@ _cased = st.sampled_from([str.lower, str.upper, str.capitalize])
 _word = st.text("ab*?[r-]", max_size=4)
 
 
-def _joined(*parts: "st.SearchStrategy[str] | str") -> st.SearchStrategy[bytes]:
+def _joined(*parts: st.SearchStrategy[str] | str) -> st.SearchStrategy[bytes]:
     pieces = [st.just(part) if isinstance(part, str) else part for part in parts]
     return st.tuples(*pieces).map("".join).map(str.encode)
 

@@ -58,7 +58,7 @@ class AclServer:
 
     users: Users = field(factory=Users)
     coordinator: Coordinator = field(factory=Coordinator)
-    of_redis: dict[int, "AclSession"] = field(factory=dict)
+    of_redis: dict[int, AclSession] = field(factory=dict)
     shared_users = property(lambda self: self)
 
     def confirm(self, connection: object, names: object, reply: bytes) -> bytes:
@@ -66,15 +66,15 @@ class AclServer:
         return reply
 
     @property
-    def by_id(self) -> dict[int, "AclSession"]:
+    def by_id(self) -> dict[int, AclSession]:
         """It has no other protocol."""
         return self.of_redis
 
     @property
-    def connections(self) -> "AclServer":
+    def connections(self) -> AclServer:
         return self
 
-    def open_session(self, resp: int = 2) -> "AclSession":
+    def open_session(self, resp: int = 2) -> AclSession:
         session = AclSession(self, self.users.newcomer(), len(self.of_redis), resp)
         self.of_redis[session.id] = session
         return session

@@ -138,7 +138,7 @@ def assert_same_copies(subject: ClusterSubject, valkey: Connection, keys: list[b
 
     def agree() -> bool:
         copies[:] = [copy.pipeline(requests) for copy in subject.copies]
-        states = [[*map(comparable, requests, replies)] for replies in copies]
+        states = [[*map(comparable, requests, replies, strict=True)] for replies in copies]
         return all(one == states[0] for one in states)
 
     wait_until(agree, f"all copies of {keys} agree", timeout_s=5)

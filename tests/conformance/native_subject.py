@@ -165,7 +165,7 @@ def heard(wire: socket.socket) -> bytes:
     try:
         while piece := wire.recv(1 << 20):
             said += piece
-    except (BlockingIOError, ConnectionResetError):
+    except BlockingIOError, ConnectionResetError:
         pass
     wire.settimeout(10)
     return said

@@ -55,7 +55,7 @@ class Model:
     now_ms: int = 0
     """When it was last looked for what has expired."""
 
-    def copy(self) -> "Model":
+    def copy(self) -> Model:
         """The same, from where both go on by themselves."""
         facts = {key: list(facts) for key, facts in self.facts.items()}
         return evolve(self, facts=facts, flush_stamps=dict(self.flush_stamps), horizons=dict(self.horizons))

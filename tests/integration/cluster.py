@@ -155,7 +155,7 @@ class Writers:
     _lock: threading.Lock = field(factory=threading.Lock)
     _threads: list[threading.Thread] = field(factory=list)
 
-    def __enter__(self) -> "Writers":
+    def __enter__(self) -> Writers:
         for number, node in enumerate(self.nodes):
             thread = threading.Thread(target=self._write, args=(number, node), daemon=True)
             self._threads.append(thread)
@@ -253,7 +253,7 @@ def wait_converged(cluster: LocalCluster, writers: Writers, timeout_s: float = P
         def complete(node: LocalNode = node) -> bool:
             try:
                 assert_kept(writers, node, ONE)
-            except (AssertionError, TypeError):
+            except AssertionError, TypeError:
                 return False
             return True
 

@@ -8,8 +8,6 @@ A copy can enter a network namespace, and nodes with libfaketime have a template
 another command in front of its own, or with variables for the interpreter, gets a new interpreter.
 """
 
-from __future__ import annotations
-
 import atexit
 import fcntl
 import gc

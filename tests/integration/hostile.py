@@ -60,7 +60,7 @@ class Bystander:
             self.errors.append(repr(error))
 
     @contextmanager
-    def watching(self) -> Iterator["Bystander"]:
+    def watching(self) -> Iterator[Bystander]:
         thread = threading.Thread(target=self.run, daemon=True)
         thread.start()
         wait_until(lambda: len(self.took_s) > 5 or self.errors, "the bystander works")

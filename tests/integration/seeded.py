@@ -1,7 +1,5 @@
 """Nodes that each have a configuration of their own and find each other by seeds."""
 
-from __future__ import annotations
-
 import os
 from contextlib import ExitStack
 from pathlib import Path

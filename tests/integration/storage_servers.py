@@ -129,7 +129,7 @@ def facts(node: LocalNode) -> dict[str, str]:
     """What INFO tells of the server; nothing while the node is between two lives."""
     try:
         lines = node.command("INFO", "all").decode().splitlines()
-    except (OSError, EOFError):
+    except OSError, EOFError:
         return {}
     pairs = [line.partition(":") for line in lines if line.startswith("storage_server")]
     return {name.removeprefix("storage_server_"): value for name, _, value in pairs}

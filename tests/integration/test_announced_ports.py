@@ -1,7 +1,5 @@
 """Nodes whose ports others reach under other numbers, as behind `docker -p` or NAT."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from functools import partial
@@ -73,7 +71,7 @@ async def _pump(source: trio.SocketStream, target: trio.SocketStream, scope: tri
     try:
         while data := await source.receive_some(_CHUNK):
             await target.send_all(data)
-    except (trio.BrokenResourceError, trio.ClosedResourceError):
+    except trio.BrokenResourceError, trio.ClosedResourceError:
         pass
     scope.cancel()
 

@@ -1,7 +1,5 @@
 """The client against real nodes that are killed, paused and restarted; against Redis and a Redis Cluster."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import Any

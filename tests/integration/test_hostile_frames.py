@@ -115,7 +115,7 @@ def talk(port: int, *pieces: bytes) -> bytes:
                 if not data:
                     return said + b"<closed>"
                 said += data
-        except (ConnectionResetError, BrokenPipeError):
+        except ConnectionResetError, BrokenPipeError:
             return said + b"<closed>"
     return said
 

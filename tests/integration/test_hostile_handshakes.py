@@ -117,7 +117,7 @@ class Wire:
             self.tls.do_handshake()
         return self.outgoing.read()
 
-    def agree(self) -> "Wire":
+    def agree(self) -> Wire:
         """Finish the handshake, and see that it holds."""
         self.shake_hands()
         self.sock.sendall(self.outgoing.read())

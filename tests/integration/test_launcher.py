@@ -82,7 +82,7 @@ def _runs(pid: int) -> bool:
     """Whether the process is there and is our program; a dead one that nobody reaped is not."""
     try:
         return PROGRAM.name.encode() in Path(f"/proc/{pid}/cmdline").read_bytes()
-    except (FileNotFoundError, ProcessLookupError):
+    except FileNotFoundError, ProcessLookupError:
         return False
 
 

@@ -299,7 +299,7 @@ def _told(node: LocalNode, *events: str) -> list[int]:
     return [node.log_text().count(event) for event in events]
 
 
-def _is_set(client: "redis.Redis", key: str) -> bool:
+def _is_set(client: redis.Redis, key: str) -> bool:
     try:
         return bool(client.set(key, "x"))
     except redis.ResponseError:

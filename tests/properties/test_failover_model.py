@@ -89,12 +89,12 @@ class State(NamedTuple):
     writes: tuple[Write, ...] = ()
     term: int = 0
 
-    def with_node(self, at: int, **changes: Any) -> "State":
+    def with_node(self, at: int, **changes: Any) -> State:
         nodes = list(self.nodes)
         nodes[at] = changed(nodes[at], **changes)
         return State(tuple(nodes), self.writes, self.term)
 
-    def with_write(self, at: int, **changes: Any) -> "State":
+    def with_write(self, at: int, **changes: Any) -> State:
         writes = list(self.writes)
         writes[at] = changed(writes[at], **changes)
         return State(self.nodes, tuple(writes), self.term)
@@ -102,21 +102,21 @@ class State(NamedTuple):
     def parts_of(self, group: Iterable[int]) -> int:
         return reduce(or_, [self.nodes[at].parts for at in group])
 
-    def learned(self, at: int, parts: int) -> "State":
+    def learned(self, at: int, parts: int) -> State:
         return (
             self.with_node(at, parts=self.nodes[at].parts | parts) if parts & ~self.nodes[at].parts else self
         )
 
-    def saw(self, at: int, term: float, number: int) -> "State":
+    def saw(self, at: int, term: float, number: int) -> State:
         return self.with_node(at, seen=(term, number)) if (term, number) > self.nodes[at].seen else self
 
-    def accepted(self, at: int, number: int) -> "State":
+    def accepted(self, at: int, number: int) -> State:
         state, acked, acks = self.learned(at, whole(number)), self.nodes[at].acked, self.writes[number].acks
         if acked >> number & 1 or acks == len(self.nodes) // 2:
             return state
         return state.with_node(at, acked=acked | 1 << number).with_write(number, acks=acks + 1)
 
-    def reduced(self) -> "State":
+    def reduced(self) -> State:
         """One state for all that differ only in the order of the nodes, or in what no step reads any more."""
         nodes, writes = self.nodes, self.writes
         unsettled = [node.uncommitted for node in nodes if node.uncommitted != NONE]

@@ -81,22 +81,22 @@ class State(NamedTuple):
     transactions: int = 0
     has_appended: bool = False
 
-    def participant(self, key: int, **changes: Any) -> "State":
+    def participant(self, key: int, **changes: Any) -> State:
         return self._replace(
             participants=put(self.participants, key, self.participants[key]._replace(**changes))
         )
 
-    def txn_coordinator(self, at: int, **changes: Any) -> "State":
+    def txn_coordinator(self, at: int, **changes: Any) -> State:
         return self._replace(
             txn_coordinators=put(self.txn_coordinators, at, self.txn_coordinators[at]._replace(**changes))
         )
 
-    def read(self, key: int, items: Items) -> "State":
+    def read(self, key: int, items: Items) -> State:
         if items[: len(self.seen[key])] != self.seen[key] or not self.committed.issuperset(items):
             raise AnomalyError(f"{items} is read after {self.seen[key]}: {self}")
         return self._replace(seen=put(self.seen, key, items))
 
-    def commit(self, effects: tuple[Effect, ...]) -> "State":
+    def commit(self, effects: tuple[Effect, ...]) -> State:
         new = [one for one in effects if one.transaction not in self.committed]
         state = self._replace(committed=self.committed | {one.transaction for one in new})
         for one in new:

@@ -148,11 +148,11 @@ class State(NamedTuple):
     dead: str = ""
     faults: frozenset[str] = frozenset()
 
-    def with_node(self, node: Node, **fields: Any) -> "State":
+    def with_node(self, node: Node, **fields: Any) -> State:
         node = node._replace(**fields)
         return self._replace(nodes=tuple([node if one.name == node.name else one for one in self.nodes]))
 
-    def with_map(self, cluster_map: ClusterMap) -> "State":
+    def with_map(self, cluster_map: ClusterMap) -> State:
         members = tuple([one for one in self.nodes if cluster_map.share(one.name)])
         return self._replace(
             cluster_map=cluster_map,
@@ -166,7 +166,7 @@ class State(NamedTuple):
     def reached_by(self, node: Node) -> list[Node]:
         return [node] if node.name == self.away else self.up()
 
-    def looked_back(self) -> "State":
+    def looked_back(self) -> State:
         """As `ReplicaSet._look_back`, as early as possible."""
         state = self
         for node in [one for one in self.nodes if one.joint_quorums]:

@@ -64,21 +64,21 @@ class State(NamedTuple):
     writes: tuple[Write, ...] = ()
     has_lost_data: bool = False
 
-    def with_node(self, at: int, **changes: Any) -> "State":
+    def with_node(self, at: int, **changes: Any) -> State:
         nodes = (*self.nodes[:at], self.nodes[at]._replace(**changes), *self.nodes[at + 1 :])
         return self._replace(nodes=nodes)
 
-    def with_write(self, at: int, **changes: Any) -> "State":
+    def with_write(self, at: int, **changes: Any) -> State:
         writes = (*self.writes[:at], self.writes[at]._replace(**changes), *self.writes[at + 1 :])
         return self._replace(writes=writes)
 
-    def saw(self, at: int, number: int, term: float) -> "State":
+    def saw(self, at: int, number: int, term: float) -> State:
         if term < 1:  # it supersedes nothing
             return self
         seen, term = self.nodes[at].seen, number if number == SIZE - 1 else term
         return self.with_node(at, seen=(*seen[:number], max(seen[number], term), *seen[number + 1 :]))
 
-    def normal(self) -> "State":
+    def normal(self) -> State:
         """Return the state without what makes no difference."""
         waiting = {node.follows for node in self.nodes if node.is_waiting}
         writes = [one if at in waiting else one._replace(acks=0) for at, one in enumerate(self.writes)]
@@ -169,7 +169,9 @@ class Model:
         others = [node for other, node in enumerate(state.nodes) if other != at]
         if any(node.is_waiting for node in others):
             return  # that takes longer than a primary waits for acknowledgements
-        empty = Node(wrote=state.nodes[at].wrote, seen=tuple(map(max, *[node.seen for node in others])))
+        empty = Node(
+            wrote=state.nodes[at].wrote, seen=tuple(map(max, *[node.seen for node in others], strict=True))
+        )
         for group in combinations([other for other in state.sources if other != at], MAJORITY):
             restarted = state.with_node(at, **empty._replace(has=state.records_of(group))._asdict())
             yield restarted._replace(has_lost_data=True)

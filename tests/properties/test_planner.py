@@ -93,7 +93,7 @@ def test_shares_become_equal_with_the_fewest_moves(history: list[tuple[str, int,
         spare = FEW - sum(map(int, exact.values()))
         above = sum([owned[name] > exact[name] != int(exact[name]) for name in exact])
         most_kept = sum([min(owned[name], int(exact[name])) for name in exact]) + min(spare, above)
-        assert sum(map(str.__eq__, owners_of(rack, OWNED), owners_of(rack, TARGET))) == most_kept
+        assert sum(map(str.__eq__, owners_of(rack, OWNED), owners_of(rack, TARGET), strict=True)) == most_kept
 
 
 @pytest.mark.usefixtures("few_slots")

@@ -40,7 +40,7 @@ class Peer:
         return getattr(self.replica, name)
 
     @property
-    def sync(self) -> "Peer":
+    def sync(self) -> Peer:
         return self
 
     @property

@@ -1,7 +1,5 @@
 """A subscriber gets each message of an answered write once, or its connection ends."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -40,7 +40,7 @@ def blocks(page: Path, language: str) -> list[str]:
 
 
 _PROGRAM = (
-    r"trio-dynomite|\./\w+|\.venv/\S+|python(3\.14)?|pip|git|redis-cli|curl|openssl|docker|helm|kubectl|\w+ctl"
+    r"trio-dynomite|\./\w+|\.venv/\S+|python[\d.]*|pip|git|redis-cli|curl|openssl|docker|helm|kubectl|\w+ctl"
 )
 
 

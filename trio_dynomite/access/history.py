@@ -85,7 +85,7 @@ class History(Struct, array_like=True):
         if name not in self.edits or edit.since > self.edits[name].since:
             self.edits[name] = edit
 
-    def merge(self, other: "History") -> set[bytes]:
+    def merge(self, other: History) -> set[bytes]:
         """Add what `other` knows. Return the names of the users of which it has news."""
         news = set()
         for own, theirs in ((self.commands, other.commands), (self.edits, other.edits)):
@@ -100,7 +100,7 @@ class History(Struct, array_like=True):
             self.nodes[node] = min(since, self.nodes.get(node, since))
         return news
 
-    def of(self, names: Container[bytes]) -> "History":
+    def of(self, names: Container[bytes]) -> History:
         """Return the part about these users."""
         return History(
             {name: change for name, change in self.commands.items() if name in names},
@@ -109,7 +109,7 @@ class History(Struct, array_like=True):
             self.nodes,
         )
 
-    def changes_after(self, since: bytes) -> "History":
+    def changes_after(self, since: bytes) -> History:
         """Return only the commands and edits after a timestamp."""
         return History(
             {name: change for name, change in self.commands.items() if change.since > since},

@@ -35,7 +35,7 @@ class Entry:
     """The client of the last one, as in CLIENT LIST."""
     count: int = 1
 
-    def is_like(self, other: "Entry") -> bool:
+    def is_like(self, other: Entry) -> bool:
         """Whether `other` counts as a repetition."""
         return abs(other.updated_ms - self.updated_ms) <= _TOGETHER_MS and _subject(self) == _subject(other)
 

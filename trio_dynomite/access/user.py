@@ -4,8 +4,6 @@
 that a change immediately applies to all its sessions. Source: `ACLSetUser` in Valkey's `acl.c`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import cache, partial
 from itertools import chain

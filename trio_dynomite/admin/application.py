@@ -1,7 +1,5 @@
 """The ASGI application: all endpoints, with request limits, and every error as JSON."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Awaitable, Callable, Mapping
 from typing import TYPE_CHECKING

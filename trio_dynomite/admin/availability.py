@@ -4,8 +4,6 @@ For its own datacenter, a node uses its replica sets. For another one, it uses t
 until one arrives, its own view of which nodes are up.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import takewhile
 from typing import TYPE_CHECKING, Any

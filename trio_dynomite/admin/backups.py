@@ -1,7 +1,5 @@
 """Backups of the whole cluster: begin one, and follow it (`backup/`)."""
 
-from __future__ import annotations
-
 import secrets
 from typing import TYPE_CHECKING, Any
 

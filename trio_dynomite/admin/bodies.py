@@ -1,7 +1,5 @@
 """Bodies: the JSON that is sent to an endpoint, checked against its fields."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 import msgspec

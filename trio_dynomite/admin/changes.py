@@ -1,9 +1,7 @@
 """Changes: what an operator has the node do. Where the Redis protocol has a command for it, that runs."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 import trio
 
@@ -27,7 +25,6 @@ if TYPE_CHECKING:
 
     from trio_dynomite.admin.site import Site
 
-T = TypeVar("T")
 DRAIN_S = 30.0
 LEVELS = tuple(level.name for level in Level)
 LOG_LEVELS = ("debug", "info", "warning", "error")
@@ -148,7 +145,7 @@ async def accept_loss(site: Site, request: Request) -> Response:
     return json_reply({"nodes": await _outcome(site, site.coordinator.cluster.losses.accept_everywhere)})
 
 
-async def _outcome(site: Site, act: Callable[[Callable[[T], None]], None]) -> T:
+async def _outcome[T](site: Site, act: Callable[[Callable[[T], None]], None]) -> T:
     if site.coordinator.own.state is NodeState.INIT:
         raise RefusedError(409, "the node is opening its storage")
     sending, receiving = trio.open_memory_channel[T](1)

@@ -1,7 +1,5 @@
 """The cluster: its document, where a key is, this node's numbers, and the page that draws them."""
 
-from __future__ import annotations
-
 from importlib import resources
 from typing import TYPE_CHECKING
 from urllib.parse import parse_qsl

@@ -1,7 +1,5 @@
 """A console: asks a node what Redis-protocol clients ask it, in a turn, without a connection."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 import hiredis

@@ -3,8 +3,6 @@
 A node's own figures come from its report; the rest is the view of the node that answers.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 

@@ -1,7 +1,5 @@
 """Draining: other nodes become primary, running requests finish, and peers get the last writes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from functools import partial
 from math import inf

@@ -3,8 +3,6 @@
 Source: `dyn_stats.c` of https://github.com/Netflix/dynomite. Where it says OK and does nothing, this refuses.
 """
 
-from __future__ import annotations
-
 import logging
 from functools import partial
 from typing import TYPE_CHECKING

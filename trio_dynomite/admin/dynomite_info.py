@@ -4,8 +4,6 @@ All of Dynomite's names are there, because scripts read them without asking. Wha
 such as its message buffers, is 0. Source: `dyn_stats.h` of https://github.com/Netflix/dynomite.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """An endpoint: what can be asked on the admin port. Routes, OpenAPI and documentation are made of these."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING
 

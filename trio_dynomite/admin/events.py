@@ -1,7 +1,5 @@
 """Merge the events of all nodes. An event that several nodes logged is listed once."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from operator import itemgetter
 from typing import Any

@@ -1,11 +1,9 @@
 """Find replicas of the same keys that evict by different policies, or at different limits. No I/O."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from itertools import combinations
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING
 
 from trio_dynomite.admin import words
 from trio_dynomite.config.units import written_size
@@ -14,8 +12,6 @@ from trio_dynomite.server.report.troubles import Trouble
 if TYPE_CHECKING:
     from trio_dynomite.server.report.report import Report
     from trio_dynomite.topology.ring import Ring
-
-Value = TypeVar("Value", str, int)
 
 
 def differences(ring: Ring, reports: Mapping[str, Report], now: float) -> Iterator[Trouble]:
@@ -39,7 +35,7 @@ def _may_differ(ring: Ring, limits: Mapping[str, int]) -> Callable[[str, str], b
     return lambda one, other: bool(limits[one] and limits[other]) and sizes[racks[one]] != sizes[racks[other]]
 
 
-def _differing(
+def _differing[Value: (str, int)](
     ring: Ring, values: Mapping[str, Value], may_differ: Callable[[str, str], bool] = lambda one, other: False
 ) -> list[str]:
     """Return the nodes whose value is not that of another replica of their keys."""
@@ -52,7 +48,9 @@ def _differing(
     return sorted(found)
 
 
-def _listed(names: Iterable[str], values: Mapping[str, Value], worded: Callable[[Value], str]) -> str:
+def _listed[Value: (str, int)](
+    names: Iterable[str], values: Mapping[str, Value], worded: Callable[[Value], str]
+) -> str:
     groups: dict[Value, list[str]] = {}
     for name in names:
         groups.setdefault(values[name], []).append(name)

@@ -1,7 +1,5 @@
 """Liveness and readiness checks."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from trio_dynomite.admin.endpoint import Endpoint

@@ -1,7 +1,5 @@
 """The homes of keys: show them, and change them (`coordinator/homes/`)."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Any

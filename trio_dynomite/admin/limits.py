@@ -1,7 +1,5 @@
 """Read a request's body before its endpoint runs, with limits on size and time."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 

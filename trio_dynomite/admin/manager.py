@@ -3,8 +3,6 @@
 Source: `DynomiteAdmin.java` of https://github.com/Netflix/dynomite-manager.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from trio_dynomite.admin.console import ask

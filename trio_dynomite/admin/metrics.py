@@ -4,8 +4,6 @@ A number of the document has the same name here, behind `trio_dynomite_` (`docs/
 `_total`, times in `_timestamp_seconds`; units are Prometheus's base units. What is not known is left out.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 

@@ -1,9 +1,7 @@
 """Build the cluster document and the metrics from a node's view of its cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 import trio
 from attrs import define, field
@@ -23,8 +21,6 @@ if TYPE_CHECKING:
     from trio_dynomite.server.server import Server
     from trio_dynomite.topology.ring import Ring
 
-_T = TypeVar("_T")
-
 
 @define(eq=False)
 class Observer:
@@ -42,11 +38,11 @@ class Observer:
     def __attrs_post_init__(self) -> None:
         self.reports = Reports(self.server, self.turn)
 
-    async def result_of(self, begin: Callable[[Callable[[_T], None]], object]) -> _T:
+    async def result_of[T](self, begin: Callable[[Callable[[T], None]], object]) -> T:
         """Begin something in a turn, and return the result with which it calls back."""
-        results, has_ended = list[_T](), trio.Event()
+        results, has_ended = list[T](), trio.Event()
 
-        def ended(result: _T) -> None:
+        def ended(result: T) -> None:
             results.append(result)
             has_ended.set()
 

@@ -1,7 +1,5 @@
 """The OpenAPI document, made of the endpoints."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping
 from typing import TYPE_CHECKING, Any

@@ -5,8 +5,6 @@ gives to that address (DNS rebinding). What tells them apart is Host, Origin, an
 Source: https://developer.mozilla.org/en-US/docs/Web/HTTP/Guides/CORS, "Simple requests".
 """
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Collection, Mapping
 

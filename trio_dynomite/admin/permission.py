@@ -1,7 +1,5 @@
 """Check admin tokens and roles, and refuse requests that another site sends through a browser."""
 
-from __future__ import annotations
-
 import base64
 import binascii
 from hmac import compare_digest

@@ -3,8 +3,6 @@
 They are found in the document and the nodes' reports. Dashboard, command line and alerts share these texts.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """The admin port of a proxy: its health and its metrics. The nodes tell of the cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """Replies over HTTP: JSON, text, and errors that say what to do."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import msgspec

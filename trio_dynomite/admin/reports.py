@@ -4,8 +4,6 @@ They are requested over the peer links, on demand: at most every two seconds, un
 cluster change. A node that does not answer delays only the first request, and its last report is kept.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Any

@@ -5,8 +5,6 @@ read. So its connections are made here, over streams that give such clients up. 
 Hypercorn's internals, so `pyproject.toml` allows only the versions that have passed our tests.
 """
 
-from __future__ import annotations
-
 import socket
 from functools import partial
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """What all endpoints have: the node that they are about, and answers that several visitors share."""
 
-from __future__ import annotations
-
 import gzip
 from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """The states that an operator may put a node in."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from trio_dynomite.admin.replies import RefusedError

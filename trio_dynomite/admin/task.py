@@ -4,8 +4,6 @@ What serves HTTP takes half as long to import as a whole node, and some megabyte
 first visitor connects, in a thread.
 """
 
-from __future__ import annotations
-
 import errno
 import socket
 import sys

@@ -4,7 +4,7 @@ from base64 import b64encode
 from collections.abc import Callable
 from functools import partial
 from hashlib import md5
-from typing import Any, TypeVar
+from typing import Any
 
 import boto3
 from botocore import exceptions
@@ -45,7 +45,6 @@ _PASSING_CODES = (
     "IncompleteBody",
     "BadDigest",
 )
-_T = TypeVar("_T")
 
 
 class Bucket:
@@ -103,11 +102,11 @@ class Bucket:
     def _at(self, name: str) -> dict[str, str]:
         return {"Bucket": self._bucket, "Key": self._prefix + name}
 
-    def _ask(self, name: str, done: str, request: Callable[[Any], _T]) -> _T:
+    def _ask[T](self, name: str, done: str, request: Callable[[Any], T]) -> T:
         what = f"{self}{name and '/'}{name} cannot be {done}"
         return repeated(partial(self._attempt, what, request), self._say)
 
-    def _attempt(self, what: str, request: Callable[[Any], _T]) -> _T:
+    def _attempt[T](self, what: str, request: Callable[[Any], T]) -> T:
         is_new = self._client is None
         try:
             if is_new:

@@ -1,7 +1,5 @@
 """Lead one backup: choose a rack, ask its nodes for their parts, and write the manifest."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Awaitable, Callable, Collection, Mapping
 from typing import TYPE_CHECKING, Any

@@ -21,7 +21,7 @@ class Chunk(NamedTuple):
     size: int
 
     @classmethod
-    def of(cls, data: bytes) -> "Chunk":
+    def of(cls, data: bytes) -> Chunk:
         """Return the chunk with these bytes."""
         return cls(sha256(data).hexdigest(), len(data))
 

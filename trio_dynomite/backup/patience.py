@@ -4,7 +4,6 @@ import random
 import time
 from collections.abc import Callable
 from contextlib import suppress
-from typing import TypeVar
 
 import trio
 
@@ -14,10 +13,9 @@ PATIENCE_S = 120.0
 Say = Callable[[str], object]
 """Is told what a request waits for, and "" when that has ended. It is called in the request's thread."""
 _FIRST_S, _LONGEST_S = 0.25, 8.0
-_T = TypeVar("_T")
 
 
-def repeated(request: Callable[[], _T], say: Say) -> _T:
+def repeated[T](request: Callable[[], T], say: Say) -> T:
     """Return the result of an idempotent request. Blocks, and raises BackupError."""
     until_s, pause_s = time.monotonic() + PATIENCE_S, 0.0
     try:

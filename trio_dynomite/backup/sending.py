@@ -3,8 +3,6 @@
 The leader repeats its call until the answer has a result. A job that nobody asks for any more is cancelled.
 """
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Callable, Collection
 from functools import partial

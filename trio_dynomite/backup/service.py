@@ -1,7 +1,5 @@
 """The backups that one node leads: those of the schedule, and those that operators ask for."""
 
-from __future__ import annotations
-
 import math
 import secrets
 import time

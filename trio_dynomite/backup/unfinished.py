@@ -1,7 +1,5 @@
 """Notice that a restore has not finished: it keeps a key in the cluster until its end."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from attrs import define

@@ -3,7 +3,6 @@
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
-from typing import TypeVar
 
 import trio
 from attrs import define, field
@@ -15,12 +14,11 @@ from trio_dynomite.backup.manifest import PARTS, Chunk
 from trio_dynomite.backup.patience import Say
 
 CHUNK_BYTES = 8 << 20
-_T = TypeVar("_T")
 Hashed = dict[tuple[str, int, int, int], list[Chunk]]
 """The chunks of files, by their name, inode, size and time. RocksDB's tables keep these in a checkpoint."""
 
 
-async def in_thread(work: Callable[..., _T], *arguments: object) -> _T:
+async def in_thread[T](work: Callable[..., T], *arguments: object) -> T:
     """A destination may hang, and must not hold up a stop."""
     return await trio.to_thread.run_sync(partial(work, *arguments), abandon_on_cancel=True)
 

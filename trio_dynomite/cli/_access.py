@@ -1,7 +1,5 @@
 """Connections to admin ports, with TLS and an admin token where they are needed."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from functools import cached_property

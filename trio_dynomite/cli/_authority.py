@@ -33,7 +33,7 @@ def read_authority(path: Path, key_path: Path) -> Pair:
             f"{key_path} cannot be read: {error.strerror}. Certificates are signed where `certs init` was run"
         )
         raise RefusedError(message, FAILED) from None
-    except (ValueError, TypeError):  # TypeError: it has a password
+    except ValueError, TypeError:  # TypeError: it has a password
         raise RefusedError(f"{key_path} holds no key in PEM form without a password", FAILED) from None
     for certificate in known:
         if isinstance(key, Key) and certificate.public_key() == key.public_key():

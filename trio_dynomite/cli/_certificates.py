@@ -1,7 +1,5 @@
 """The list of certificates, with their expiry dates."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterable, Iterator, Sequence
 from math import ceil

@@ -83,7 +83,7 @@ def run(options: Namespace, place: tuple[str, str], more: dict[str, Any]) -> int
     return os.execv(sys.executable, command)
 
 
-def _check_certificates(options: Namespace, new: "Settings") -> None:
+def _check_certificates(options: Namespace, new: Settings) -> None:
     """Refuse nodes without a certificate, and warn if clients would refuse one."""
     from trio_dynomite.errors import ConfigError
     from trio_dynomite.network.certificates import InFiles
@@ -104,7 +104,7 @@ def _check_certificates(options: Namespace, new: "Settings") -> None:
             )
 
 
-def _engine(found: "Settings", place: tuple[str, str], old: str | None) -> str:
+def _engine(found: Settings, place: tuple[str, str], old: str | None) -> str:
     """That of the replaced node, or else the one that the file gives to its whole rack, or to all nodes."""
     replaced = [node for node in found.nodes if node.name == old]
     models = replaced or [node for node in found.nodes if node.place == place] or found.nodes
@@ -112,7 +112,7 @@ def _engine(found: "Settings", place: tuple[str, str], old: str | None) -> str:
     return engines.pop() if len(engines) == 1 else found.storage.engine
 
 
-def _names(name: str, found: "Settings") -> list[str]:
+def _names(name: str, found: Settings) -> list[str]:
     """The nodes that one new `[[nodes]]` table stands for."""
     from trio_dynomite.config.processes import multiply
 
@@ -130,7 +130,7 @@ def _checked(name: str) -> str:
         raise RefusedError(f"--name: {why}", MISUSE) from None
 
 
-def _seeds(typed: str | None, found: "Settings") -> list[tuple[str, int]]:
+def _seeds(typed: str | None, found: Settings) -> list[tuple[str, int]]:
     """The seed that was typed, then some of the file, so that the node does not depend on one."""
     from trio_dynomite.membership.seeds import ListedSeeds, addresses, parse_seed
 
@@ -143,7 +143,7 @@ def _seeds(typed: str | None, found: "Settings") -> list[tuple[str, int]]:
     return list(dict.fromkeys([*first, *listed, *members]))[:_SEEDS_MAX]
 
 
-def _free_port(found: "Settings") -> int:
+def _free_port(found: Settings) -> int:
     from trio_dynomite.config.ports import BLOCK
 
     taken = {node.client_port for node in found.nodes if node.host.startswith("127.")}
@@ -154,7 +154,7 @@ def _free_port(found: "Settings") -> int:
     raise RefusedError(f"no ports are free from {first} on: give --base-port", MISUSE)
 
 
-def _ports(found: "Settings", first: int) -> dict[str, int]:
+def _ports(found: Settings, first: int) -> dict[str, int]:
     """The ports that the first node of the file has, too."""
     from trio_dynomite.config.ports import OFFSETS, OPTIONAL
 

@@ -101,7 +101,7 @@ def watch(options: Namespace, plan: Document, is_done: Callable[[Document], bool
             try:
                 _, newer = ask(asked, PATH)
                 _, document = ask(asked, "/api/cluster")
-            except (NoAnswerError, ConflictError):
+            except NoAnswerError, ConflictError:
                 if time.monotonic() - answered_s > _SILENCE_S:
                     raise
                 continue

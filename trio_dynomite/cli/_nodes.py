@@ -38,7 +38,7 @@ class AdminPort(NamedTuple):
     port: int
     name: str = ""
     """Of the node, where that is known."""
-    access: "Access | None" = None
+    access: Access | None = None
     """TLS and an admin token, where they may be needed."""
 
     def __str__(self) -> str:
@@ -98,7 +98,7 @@ def _needs_tls(options: Namespace, place: AdminPort) -> bool:
     return found.tls.ports is None and not is_loopback(found.admin.host)
 
 
-def _trust(options: Namespace) -> "Trust":
+def _trust(options: Namespace) -> Trust:
     """The certificates from the options, or else from the configuration, or the secret in the environment."""
     from trio_dynomite.config.reaching import shown_certificate
     from trio_dynomite.errors import ConfigError
@@ -119,7 +119,7 @@ def _trust(options: Namespace) -> "Trust":
     return Trust(ca, options.cert) if options.cert else Trust(ca, *own)
 
 
-def settings(path: str, overrides: Sequence[str] = (), base_port: int | None = None) -> "Settings":
+def settings(path: str, overrides: Sequence[str] = (), base_port: int | None = None) -> Settings:
     """Load the configuration. Raises RefusedError with all its mistakes."""
     from trio_dynomite.config import load
     from trio_dynomite.errors import ConfigError
@@ -186,7 +186,7 @@ def _plainly(path: str, environment: Mapping[str, str]) -> _Nodes | None:
             return None
         is_here = tree.get("admin", {}).get("host", _HERE) == _HERE
         return ([_node(table) for table in tree["nodes"]], _HERE) if is_here else None
-    except (OSError, ValueError, KeyError, TypeError, AttributeError, RecursionError):
+    except OSError, ValueError, KeyError, TypeError, AttributeError, RecursionError:
         return None
 
 

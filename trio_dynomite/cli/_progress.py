@@ -16,7 +16,7 @@ class Progress:
         self._is_shown = sys.stderr.isatty()
         self._logged_s = time.monotonic()
 
-    def __enter__(self) -> "Progress":
+    def __enter__(self) -> Progress:
         return self
 
     def __exit__(

@@ -3,8 +3,6 @@
 Source: `cliFormatReplyTTY` and `cliFormatReplyRaw` in redis-cli.c.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from attrs import frozen

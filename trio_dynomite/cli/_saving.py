@@ -69,7 +69,7 @@ def save(node: Document, login: Login) -> Saved:
     return Saved(name, why, time.monotonic() - began_s, after["storage_engine"])
 
 
-def _facts(db: "Dynomite[str]") -> dict[str, str]:
+def _facts(db: Dynomite[str]) -> dict[str, str]:
     said = db.execute_command("INFO", "persistence")
     return dict(line.split(":", 1) for line in said.splitlines() if ":" in line)
 

@@ -113,7 +113,7 @@ def opened() -> Iterator[Screen]:
     finally:
         try:
             screen.leave()
-        except (OSError, termios.error):  # the terminal is gone
+        except OSError, termios.error:  # the terminal is gone
             pass
         for each, handler in before.items():
             signal.signal(each, handler)

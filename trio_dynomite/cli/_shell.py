@@ -85,7 +85,7 @@ def _completer(session: Session) -> Callable[[str, int], str | None]:
     def names() -> list[str]:
         try:
             return session.command_names()
-        except (LostError, RefusedError):
+        except LostError, RefusedError:
             return []
 
     def complete(text: str, at: int) -> str | None:

@@ -1,7 +1,5 @@
 """`trio-dynomite certs`: certificates for the nodes of a cluster and its clients, and when they expire."""
 
-from __future__ import annotations
-
 import glob
 import json
 import os

@@ -1,7 +1,5 @@
 """The client on asyncio: `from trio_dynomite.client.aio import Dynomite`."""
 
-from __future__ import annotations
-
 from typing import Any, Literal, Self, Unpack, overload
 
 from trio_dynomite.client.asyncio_io import AsyncioIO
@@ -14,7 +12,6 @@ from trio_dynomite.client.pubsub import AsyncSubscription, Message
 from trio_dynomite.client.scripts import AsyncScript
 from trio_dynomite.client.settings import HostSettings, Settings, UrlSettings
 from trio_dynomite.client.shadow import Shadow
-from trio_dynomite.client.spec import S
 
 __all__ = [
     "AsyncLock",
@@ -29,7 +26,7 @@ __all__ = [
 ]
 
 
-class Dynomite(AsyncClient[S]):
+class Dynomite[S: (str, bytes)](AsyncClient[S]):
     """A client of a cluster for asyncio. Its commands are awaited. `async with` or `aclose` closes it.
 
     Args:

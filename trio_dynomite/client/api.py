@@ -16,7 +16,7 @@ from trio_dynomite.client.methods.sets import SetMethods
 from trio_dynomite.client.methods.sorted_sets import SortedSetMethods
 from trio_dynomite.client.methods.streams import StreamMethods
 from trio_dynomite.client.methods.strings import StringMethods
-from trio_dynomite.client.spec import Awaiting, Blocking, Queueing, S
+from trio_dynomite.client.spec import Awaiting, Blocking, Queueing
 
 if TYPE_CHECKING:  # so that type checkers report a call of these as a mistake
 
@@ -27,7 +27,7 @@ else:
     from trio_dynomite.client.methods.refused import RefusedMethods
 
 
-class Commands(
+class Commands[S: (str, bytes)](
     StringMethods[S],
     KeyMethods[S],
     HashMethods[S],
@@ -45,7 +45,7 @@ class Commands(
     """A method for each command."""
 
 
-class AsyncCommands(Commands[S], Awaiting):
+class AsyncCommands[S: (str, bytes)](Commands[S], Awaiting):
     """Methods that are awaited."""
 
     def json(self) -> AsyncJson:
@@ -57,7 +57,7 @@ class AsyncCommands(Commands[S], Awaiting):
         return AsyncSearch(self, index_name)
 
 
-class SyncCommands(Commands[S], Blocking):
+class SyncCommands[S: (str, bytes)](Commands[S], Blocking):
     """Methods that block."""
 
     def json(self) -> SyncJson:
@@ -69,7 +69,7 @@ class SyncCommands(Commands[S], Blocking):
         return SyncSearch(self, index_name)
 
 
-class PipelineCommands(Commands[S], Queueing):
+class PipelineCommands[S: (str, bytes)](Commands[S], Queueing):
     """Methods that queue a command."""
 
     def json(self) -> Any:

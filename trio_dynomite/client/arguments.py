@@ -1,7 +1,5 @@
 """Convert arguments of methods to words of requests. They have the types that redis-py accepts."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime, timedelta
 from math import inf

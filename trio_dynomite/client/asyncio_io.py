@@ -1,7 +1,5 @@
 """The driver for asyncio: sockets, timers and calls."""
 
-from __future__ import annotations
-
 import asyncio
 import socket
 from collections.abc import Awaitable, Callable, Coroutine, Iterable
@@ -9,7 +7,7 @@ from time import monotonic
 from typing import Any, Self
 
 from trio_dynomite.client.driver import IO
-from trio_dynomite.client.link import Call, Link, T
+from trio_dynomite.client.link import Call, Link
 from trio_dynomite.client.maintenance import TICK_S
 from trio_dynomite.client.options import Options
 from trio_dynomite.client.transport import BUFFER, Opening, Transport, reason
@@ -89,11 +87,11 @@ class AsyncioIO(IO):
             slow.cancel()
             self.core.maintenance.is_asleep = False
 
-    def in_thread(self, work: Callable[[], T], then: Callable[[T], None]) -> None:
+    def in_thread[T](self, work: Callable[[], T], then: Callable[[T], None]) -> None:
         """Run `work` in the loop's thread pool, and `then` on the loop."""
         self._start(self._work(work, then))
 
-    async def _work(self, work: Callable[[], T], then: Callable[[T], None]) -> None:
+    async def _work[T](self, work: Callable[[], T], then: Callable[[T], None]) -> None:
         self.change(then, await self._running().run_in_executor(None, work))
 
     def _start(self, coroutine: Coroutine[Any, Any, None]) -> None:

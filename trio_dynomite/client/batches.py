@@ -1,7 +1,5 @@
 """Pipelines in flight: each node gets its part, and what has not run is sent again in order."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """Cache replies in the client until a server reports that their keys have changed."""
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from collections.abc import Iterable
 from typing import Any

@@ -1,7 +1,5 @@
 """Calls of several requests on one connection, and the commands that stand for such calls."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Any
 

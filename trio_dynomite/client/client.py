@@ -1,7 +1,5 @@
 """The client on an event loop: the common part of the clients for Trio, asyncio and threads."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Awaitable, Callable
 from copy import copy
 from typing import Any, Self, Unpack
@@ -15,13 +13,12 @@ from trio_dynomite.client.scripts import AsyncScript
 from trio_dynomite.client.sending import Sender
 from trio_dynomite.client.settings import LockSettings
 from trio_dynomite.client.shadow import Shadow
-from trio_dynomite.client.spec import S
 from trio_dynomite.client.statistics import statistics
 from trio_dynomite.client.telemetry import Tracer
 from trio_dynomite.model import Level
 
 
-class AsyncClient(Sender[S]):
+class AsyncClient[S: (str, bytes)](Sender[S]):
     """A client or one of its views, which share connections."""
 
     # Views, statistics, pipelines, locks, subscriptions

@@ -128,7 +128,7 @@ def _number(words: Sequence[Word], at: int) -> float | None:
     """A word as a number. None if it is none, which the server will report."""
     try:
         return float(words[at])
-    except (IndexError, TypeError, ValueError):
+    except IndexError, TypeError, ValueError:
         return None
 
 

@@ -5,8 +5,6 @@ up, and so do `single_connection_client` and a pool whose connections have state
 have. `install` replaces redis-py's classes, for libraries that create their clients themselves.
 """
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import cache

@@ -1,7 +1,5 @@
 """Greet, replace and end the connections of a client."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Any
 

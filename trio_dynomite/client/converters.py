@@ -1,7 +1,5 @@
 """Convert replies in RESP3 to the types that redis-py returns."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import datetime
 from typing import Any
@@ -87,7 +85,7 @@ def _cast(convert: Convert, score: Any, member: Any) -> Any:
     """As in redis-py, the function gets the score as RESP2 has it, or as a float if it cannot read that."""
     try:
         return convert(_written(score, member) if isinstance(score, float) else score)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return convert(float(score))
 
 

@@ -11,7 +11,7 @@ from typing import Any
 from trio_dynomite.client.connections import Connections
 from trio_dynomite.client.discovery import Discovery
 from trio_dynomite.client.hedging import Hedging
-from trio_dynomite.client.link import Driver, T
+from trio_dynomite.client.link import Driver
 from trio_dynomite.client.maintenance import Maintenance
 from trio_dynomite.client.options import Options
 from trio_dynomite.client.router import Router
@@ -32,7 +32,7 @@ class Core(Router):
         self.lost = self.connections.lost
         self.tick = self.maintenance.tick
 
-    def change(self, act: Callable[..., T], *arguments: Any) -> T:
+    def change[T](self, act: Callable[..., T], *arguments: Any) -> T:
         """Call `act`, which changes the core or its connections.
 
         An exception from a signal handler can end `act` at any point. Requests and replies may then no longer

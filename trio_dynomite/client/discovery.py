@@ -1,7 +1,5 @@
 """Ask nodes for the topology: at the start, periodically, and after changes."""
 
-from __future__ import annotations
-
 from functools import partial
 from math import inf
 from typing import Any

@@ -1,7 +1,5 @@
 """What the drivers for Trio, asyncio and threads have in common, and what the client asks of them."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Awaitable, Callable, Iterable
 from contextlib import AbstractContextManager, nullcontext
@@ -9,7 +7,7 @@ from typing import Any, Self
 from weakref import WeakSet, finalize
 
 from trio_dynomite.client.core import Core
-from trio_dynomite.client.link import Call, Driver, Link, State, T
+from trio_dynomite.client.link import Call, Driver, Link, State
 from trio_dynomite.client.options import Options
 from trio_dynomite.client.transport import Transport
 
@@ -38,7 +36,7 @@ class IO(Driver):
         """Start the background work, unless it runs already. Returns the driver for the running caller."""
         raise NotImplementedError
 
-    def change(self, act: Callable[..., T], *arguments: Any) -> T:
+    def change[T](self, act: Callable[..., T], *arguments: Any) -> T:
         """As `Core.change`, for the running task or thread."""
         return self.core.change(act, *arguments)
 

@@ -3,8 +3,6 @@
 Single commands, pipelines and transactions all pass here.
 """
 
-from __future__ import annotations
-
 import zlib
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import nullcontext, suppress

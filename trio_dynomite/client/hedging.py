@@ -1,7 +1,5 @@
 """Hedge reads: ask a second replica when a read takes long, for a small share of all reads."""
 
-from __future__ import annotations
-
 from collections import deque
 from math import inf
 

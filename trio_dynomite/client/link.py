@@ -1,12 +1,10 @@
 """One connection without I/O: it queues requests, and passes each reply to its call."""
 
-from __future__ import annotations
-
 import enum
 from collections import deque
 from collections.abc import Callable, Sequence
 from math import inf
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 import hiredis
 
@@ -18,7 +16,6 @@ from trio_dynomite.client.options import Options
 from trio_dynomite.client.refusals import OF_A_CUT, is_refusal
 from trio_dynomite.client.wire import pack
 
-T = TypeVar("T")
 INTERNAL = Command("question", key=0, is_read=True)
 """The client's own requests."""
 MORE: Any = object()
@@ -49,7 +46,7 @@ class Driver(Protocol):
     def wake(self) -> None:
         """Bring the next tick forward."""
 
-    def in_thread(self, work: Callable[[], T], then: Callable[[T], None]) -> None:
+    def in_thread[T](self, work: Callable[[], T], then: Callable[[T], None]) -> None:
         """Run `work` in a thread, and pass its result to `then`. `work` may take long and raises nothing."""
 
 

@@ -1,7 +1,5 @@
 """Locks for the whole cluster, renewed while they are held, with fencing tokens."""
 
-from __future__ import annotations
-
 import secrets
 from functools import lru_cache
 from itertools import count

@@ -1,7 +1,5 @@
 """Periodic work: deadlines, silent nodes, new attempts."""
 
-from __future__ import annotations
-
 from math import inf
 
 from trio_dynomite.client.connections import Connections

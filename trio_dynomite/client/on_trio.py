@@ -1,7 +1,5 @@
 """The client on Trio: `from trio_dynomite.client import Dynomite`."""
 
-from __future__ import annotations
-
 from contextlib import AsyncExitStack
 from typing import Any, Literal, Self, Unpack, overload
 
@@ -16,7 +14,6 @@ from trio_dynomite.client.pubsub import AsyncSubscription, Message
 from trio_dynomite.client.scripts import AsyncScript
 from trio_dynomite.client.settings import HostSettings, Settings, UrlSettings
 from trio_dynomite.client.shadow import Shadow
-from trio_dynomite.client.spec import S
 from trio_dynomite.client.trio_io import TrioIO
 
 __all__ = [
@@ -32,7 +29,7 @@ __all__ = [
 ]
 
 
-class Dynomite(AsyncClient[S]):
+class Dynomite[S: (str, bytes)](AsyncClient[S]):
     """A client of a cluster for Trio. It works only inside `async with`, and its commands are awaited.
 
     Args:

@@ -1,7 +1,5 @@
 """Settings of a client, from arguments or from a URL."""
 
-from __future__ import annotations
-
 import codecs
 import os
 import ssl
@@ -262,5 +260,5 @@ def from_text(name: str, text: str, where: str = " in the URL") -> Any:
         if isinstance(default, bool):
             return {**dict.fromkeys(_YES, True), **dict.fromkeys(_NO, False)}[text.lower()]
         return type(default)(text) if isinstance(default, int | float) else text
-    except (KeyError, ValueError):
+    except KeyError, ValueError:
         raise DataError(f"{name}={text}{where} is no {type(default).__name__}") from None

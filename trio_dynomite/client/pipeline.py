@@ -1,7 +1,5 @@
 """Pipelines and transactions: collect commands, then send them together."""
 
-from __future__ import annotations
-
 from collections.abc import Generator, Sequence
 from itertools import groupby
 from time import monotonic
@@ -28,7 +26,6 @@ from trio_dynomite.client.errors import (
 from trio_dynomite.client.extras import Item
 from trio_dynomite.client.link import Link, Way
 from trio_dynomite.client.sending import MANY_WORDS, Sender
-from trio_dynomite.client.spec import S
 from trio_dynomite.client.wire import as_key, pack, packed
 
 _MOVING = ("MOVED ", "ASK ", "TRYAGAIN ")
@@ -39,7 +36,7 @@ _CROSSSLOT = (
 )
 
 
-class AsyncPipeline(PipelineCommands[S]):
+class AsyncPipeline[S: (str, bytes)](PipelineCommands[S]):
     """Queues commands until `execute`, which returns their replies in order. `db.pipeline()` makes one.
 
     The method of a command returns the pipeline, and its result comes from `execute`. Only between `watch`

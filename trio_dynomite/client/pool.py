@@ -1,7 +1,5 @@
 """A pool has the connections of one consistency level, one to each node."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from functools import partial
 from typing import Any

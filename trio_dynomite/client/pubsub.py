@@ -1,11 +1,9 @@
 """Subscriptions that move to another node when theirs fails, and report that messages may be missing."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from time import monotonic
-from typing import Any, Generic, Self
+from typing import Any, Self
 
 from attrs import frozen
 
@@ -13,7 +11,6 @@ from trio_dynomite.client.calls import ALARM
 from trio_dynomite.client.errors import TEMPORARY, ClientError, ConnectionError, TimeoutError, of_reply
 from trio_dynomite.client.link import Call, Link, State
 from trio_dynomite.client.sending import Sender
-from trio_dynomite.client.spec import S
 from trio_dynomite.client.wire import as_key, packed
 
 _FOREVER = 1e9
@@ -23,7 +20,7 @@ _MESSAGES = ("message", "pmessage", "smessage")
 
 
 @frozen
-class Message(Generic[S]):
+class Message[S: (str, bytes)]:
     """A published message, or a gap: messages may be missing before this point.
 
     Attributes:
@@ -49,7 +46,7 @@ class Message(Generic[S]):
         return self.type == "gap"
 
 
-class AsyncSubscription(Generic[S]):
+class AsyncSubscription[S: (str, bytes)]:
     """A subscription with a connection of its own. `db.subscribe(*channels, patterns=…)` makes one.
 
     Iterate over it for each `Message`. If its node fails, it moves to another, and delivers a gap.

@@ -1,7 +1,5 @@
 """Commands on several slots or on all keys, which a Redis Cluster leaves to its clients."""
 
-from __future__ import annotations
-
 from binascii import crc_hqx
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any

@@ -5,8 +5,6 @@ wait for its replies (`link.py`). They know the router only as their `Owner`. `c
 up to date.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict, deque
 from collections.abc import Callable
 from math import inf

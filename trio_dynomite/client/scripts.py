@@ -1,7 +1,5 @@
 """Call Lua scripts by their hash, and send the source only to nodes that do not have it."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from hashlib import sha1
 from typing import Any

@@ -1,7 +1,5 @@
 """Pass commands to the core and await their replies: for a client, its pipelines, locks and subscriptions."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Sequence
 from copy import copy
 from time import monotonic
@@ -22,7 +20,6 @@ from trio_dynomite.client.extras import Extras
 from trio_dynomite.client.link import Call, Link, Way
 from trio_dynomite.client.options import Options
 from trio_dynomite.client.router import Router
-from trio_dynomite.client.spec import S
 from trio_dynomite.client.topology import Address, Topology
 from trio_dynomite.client.wire import Encoder, as_key, pack, packed
 
@@ -32,7 +29,7 @@ MANY_WORDS = 10_000
 timeout for each so many, and a connection of its own, so that it delays no other caller."""
 
 
-class Sender(AsyncCommands[S]):
+class Sender[S: (str, bytes)](AsyncCommands[S]):
     """Sends commands on the terms of one view: its level, timeout and hedging."""
 
     def __init__(self, options: Options, io: IO) -> None:

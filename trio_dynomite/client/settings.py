@@ -1,7 +1,5 @@
 """The keyword arguments of clients and locks, with their types. `options.py` checks and converts them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from os import PathLike
 from ssl import VerifyMode

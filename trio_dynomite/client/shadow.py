@@ -1,7 +1,5 @@
 """Copy a share of the writes to a second cluster, to prepare a migration."""
 
-from __future__ import annotations
-
 from binascii import crc_hqx
 from collections import deque
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """A cluster in this process and in virtual time, with the servers and coordinators of real nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from attrs import define, evolve, field

@@ -4,16 +4,12 @@ A method is written once, in `methods/`, with the type of its reply. It passes i
 class of the caller decides what comes back: an awaitable, the reply, or the pipeline.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Coroutine, Iterable, Mapping
 from datetime import datetime, timedelta
-from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar, cast, overload
+from typing import Any, Concatenate, Protocol, cast, overload
 
 from trio_dynomite.client.commands import Command, Word
 
-S = TypeVar("S", str, bytes)
-"""The type of strings in replies: `str` with `decode_responses`."""
 Key = Word
 Value = Word
 Keys = Key | Iterable[Key]
@@ -30,14 +26,11 @@ Cast = Callable[[Any], Any]
 Words = list[Any]
 """A request that is being put together."""
 
-_P = ParamSpec("_P")
-_R = TypeVar("_R")
-_R_co = TypeVar("_R_co", covariant=True)
-_Q = TypeVar("_Q", bound="Queueing")
 
+class Sender[S: (str, bytes)]:
+    """The base of all classes that have methods for commands.
 
-class Sender(Generic[S]):
-    """The base of all classes that have methods for commands."""
+    `S` is the type of strings in replies: `str` with `decode_responses`."""
 
     def _run(self, command: Command, words: Any, key: Any, convert: Cast | None) -> Any:
         """Send or queue a request. `key` decides its node, and `convert` makes the result from its reply."""
@@ -56,22 +49,22 @@ class Queueing:
     """The methods of commands return the pipeline."""
 
 
-class CommandMethod(Protocol[_P, _R_co]):
+class CommandMethod[**P, R](Protocol):
     """A command's method, as type checkers see it."""
 
     @overload
-    def __get__(self, instance: None, owner: Any, /) -> Callable[Concatenate[Any, _P], Any]: ...
+    def __get__(self, instance: None, owner: Any, /) -> Callable[Concatenate[Any, P], Any]: ...
 
     @overload
-    def __get__(self, instance: Awaiting, owner: Any, /) -> Callable[_P, Coroutine[Any, Any, _R_co]]: ...
+    def __get__(self, instance: Awaiting, owner: Any, /) -> Callable[P, Coroutine[Any, Any, R]]: ...
 
     @overload
-    def __get__(self, instance: Blocking, owner: Any, /) -> Callable[_P, _R_co]: ...
+    def __get__(self, instance: Blocking, owner: Any, /) -> Callable[P, R]: ...
 
     @overload
-    def __get__(self, instance: _Q, owner: Any, /) -> Callable[_P, _Q]: ...
+    def __get__[Q: Queueing](self, instance: Q, owner: Any, /) -> Callable[P, Q]: ...
 
 
-def command_method(function: Callable[Concatenate[Any, _P], _R]) -> CommandMethod[_P, _R]:
+def command_method[**P, R](function: Callable[Concatenate[Any, P], R]) -> CommandMethod[P, R]:
     """Tell type checkers that a method's result depends on the caller's class. The function is unchanged."""
-    return cast("CommandMethod[_P, _R]", function)
+    return cast("CommandMethod[P, R]", function)

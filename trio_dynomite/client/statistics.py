@@ -1,7 +1,5 @@
 """Statistics of a client: latencies of commands, state of nodes, counts of events."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

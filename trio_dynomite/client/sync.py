@@ -3,13 +3,11 @@
 It runs the asynchronous client on `thread_io`, where each await blocks the thread until it is done.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from copy import copy
-from typing import Any, Generic, Literal, Self, Unpack, overload
+from typing import Any, Literal, Self, Unpack, overload
 
 from trio_dynomite.client.api import PipelineCommands, SyncCommands
 from trio_dynomite.client.bit_field import BitField
@@ -23,7 +21,6 @@ from trio_dynomite.client.pubsub import AsyncSubscription, Message
 from trio_dynomite.client.scripts import AsyncScript
 from trio_dynomite.client.settings import HostSettings, LockSettings, Settings, UrlSettings
 from trio_dynomite.client.shadow import Shadow
-from trio_dynomite.client.spec import S
 from trio_dynomite.client.thread_io import ThreadIO
 from trio_dynomite.client.topology import Address
 from trio_dynomite.client.wire import Encoder
@@ -51,7 +48,7 @@ def _iterate(io: ThreadIO, iterator: Any) -> Iterator[Any]:
             return
 
 
-class Dynomite(SyncCommands[S]):
+class Dynomite[S: (str, bytes)](SyncCommands[S]):
     """A client of a cluster, whose commands block. Threads may share it. `with` or `close` closes it.
 
     Args:
@@ -322,7 +319,7 @@ class Dynomite(SyncCommands[S]):
         return _iterate(self._io, self._client.zscan_iter(name, match, count, score_cast_func))
 
 
-class Pipeline(PipelineCommands[S]):
+class Pipeline[S: (str, bytes)](PipelineCommands[S]):
     """Queues commands until `execute`, which returns their replies in order. `db.pipeline()` makes one.
 
     The method of a command returns the pipeline, and its result comes from `execute`. Only between `watch`
@@ -499,7 +496,7 @@ class Lock:
         return bool(self._io.run(self._inner.owned()))
 
 
-class Subscription(Generic[S]):
+class Subscription[S: (str, bytes)]:
     """A subscription with a connection of its own. `db.subscribe(*channels, patterns=…)` makes one.
 
     Iterate over it for each `Message`. If its node fails, it moves to another, and delivers a gap.

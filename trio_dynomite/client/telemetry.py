@@ -3,8 +3,6 @@
 Spans need a package: `pip install "trio-dynomite[telemetry]"`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import Any

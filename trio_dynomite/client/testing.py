@@ -3,15 +3,13 @@
 Nodes can be killed, paused and restarted, and replies can be lost, to test how a program handles that.
 """
 
-from __future__ import annotations
-
 import select
 import socket
 import threading
 from collections.abc import Callable
 from concurrent.futures import Future
 from time import monotonic, time_ns
-from typing import Self, TypeVar
+from typing import Self
 
 from trio_dynomite.client.simulated import SimulatedCluster, SimulatedConnection
 
@@ -21,7 +19,6 @@ _HOST = "127.0.0.1"
 _STEP_S = 0.002
 _QUIET_S = 0.01
 _BEHIND_S = 0.25
-T = TypeVar("T")
 
 
 class _Client:
@@ -123,7 +120,7 @@ class FakeCluster:
 
     # Runs in the cluster's thread
 
-    def _run_in_thread(self, act: Callable[[], T]) -> T:
+    def _run_in_thread[T](self, act: Callable[[], T]) -> T:
         done: Future[T] = Future()
         self._tasks.append((act, done))  # type: ignore[arg-type]
         return done.result(10)

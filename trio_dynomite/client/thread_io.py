@@ -8,8 +8,6 @@ An exception from a signal handler can interrupt a caller anywhere. `Core.change
 guard. Outside it, a thread only reads or writes a socket, and `run` cleans up after it.
 """
 
-from __future__ import annotations
-
 import os
 import select
 import socket
@@ -23,7 +21,7 @@ from time import monotonic, sleep
 from typing import Any, Self
 
 from trio_dynomite.client.driver import IO
-from trio_dynomite.client.link import Call, Link, State, T
+from trio_dynomite.client.link import Call, Link, State
 from trio_dynomite.client.options import Options
 from trio_dynomite.client.transport import BUFFER, WAIT, Transport, connect, failure, reason
 
@@ -196,7 +194,7 @@ class ThreadIO(IO):
             if self._wakeup_fd is not None:
                 os.eventfd_write(self._wakeup_fd, 1)
 
-    def in_thread(self, work: Callable[[], T], then: Callable[[T], None]) -> None:
+    def in_thread[T](self, work: Callable[[], T], then: Callable[[T], None]) -> None:
         """Run `work` in a thread of its own."""
         threading.Thread(target=lambda: self.change(then, work()), name="dynomite-work", daemon=True).start()
 
@@ -257,7 +255,7 @@ class ThreadIO(IO):
                 thread.start()
                 self._background = thread
 
-    def change(self, act: Callable[..., T], *arguments: Any) -> T:
+    def change[T](self, act: Callable[..., T], *arguments: Any) -> T:
         """Change the core, and then write the requests that are queued."""
         with self.guard:
             result = self.core.change(act, *arguments)

@@ -1,7 +1,5 @@
 """Read token maps over HTTP, from Dynomite's manager, Dynomite, or this project's nodes."""
 
-from __future__ import annotations
-
 from http.client import HTTPException
 from random import Random
 from urllib.request import HTTPSHandler, ProxyHandler, Request, build_opener

@@ -4,8 +4,6 @@ The table consists of places. With Redis Cluster's slots a place is a slot, and 
 range. A single server has one place. A topology is immutable: a change creates a new one.
 """
 
-from __future__ import annotations
-
 import json
 from bisect import bisect_left
 from collections.abc import Callable, Iterable, Mapping, Sequence

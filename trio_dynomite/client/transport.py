@@ -1,7 +1,5 @@
 """The socket of a link, with the system calls that all drivers share."""
 
-from __future__ import annotations
-
 import os
 import signal
 import socket

@@ -5,8 +5,6 @@ connections, once in each turn of the loop. Each connection has a task that read
 one caller, that caller reads itself, and no other task wakes up.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Iterable
 from time import monotonic
 from typing import Any, Self
@@ -24,7 +22,7 @@ from trio.lowlevel import (
 )
 
 from trio_dynomite.client.driver import IO
-from trio_dynomite.client.link import Call, Link, T
+from trio_dynomite.client.link import Call, Link
 from trio_dynomite.client.maintenance import TICK_S
 from trio_dynomite.client.options import Options
 from trio_dynomite.client.transport import BUFFER, Opening, Transport, reason
@@ -156,11 +154,11 @@ class TrioIO(IO):
             self.core.maintenance.is_asleep = False
             self._ticker.deadline = min(self._ticker.deadline, trio.current_time() + TICK_S)
 
-    def in_thread(self, work: Callable[[], T], then: Callable[[T], None]) -> None:
+    def in_thread[T](self, work: Callable[[], T], then: Callable[[T], None]) -> None:
         """Run `work` in one of Trio's threads."""
         self._running().start_soon(self._work, work, then)
 
-    async def _work(self, work: Callable[[], T], then: Callable[[T], None]) -> None:
+    async def _work[T](self, work: Callable[[], T], then: Callable[[T], None]) -> None:
         self.change(then, await trio.to_thread.run_sync(work, abandon_on_cancel=True))
 
     # Called by the client

@@ -1,7 +1,5 @@
 """Encode requests."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import hiredis

@@ -3,8 +3,6 @@
 Each part uses only those that are made before it, and none of them knows this class.
 """
 
-from __future__ import annotations
-
 from functools import partial
 from math import inf
 

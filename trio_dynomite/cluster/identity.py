@@ -5,8 +5,6 @@ with it: the run that first wrote there. A cluster has the data ids of its **fou
 it was created (`bootstrap/creation.py`), and is known by the lowest.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from attrs import define, frozen

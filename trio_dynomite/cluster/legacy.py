@@ -3,8 +3,6 @@
 No other module knows these releases. What 0.3.0 has stored is read as it is.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from typing import TYPE_CHECKING, Any
 

@@ -7,10 +7,8 @@ It has the parts of any node, and so forwards, queries outcomes and blocks like 
 3. It serves when a serving node has sent the users and scripts.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
-from typing import Any, TypeVar
+from typing import Any
 
 from msgspec.structs import asdict
 
@@ -32,7 +30,6 @@ from trio_dynomite.protocol.messages import Claim, Hello, Refuse, Report, View, 
 TOO_OLD = "runs a version before 0.5.0, which serves no proxies: upgrade all nodes first"
 _CONNECTING_S = 0.5
 """How long a starting proxy waits for the other nodes, when one serves."""
-T = TypeVar("T")
 
 
 def choose_ring(own: View, others: Iterable[View]) -> View:
@@ -52,7 +49,7 @@ def _ring_of(view: View) -> object:
     return view.members, view.spreads, view.cluster_map
 
 
-def most_common(own: T, others: list[T]) -> T:
+def most_common[T](own: T, others: list[T]) -> T:
     """Return the value that most nodes have; in a tie, the proxy keeps its own."""
     return max([own, *others], key=others.count)
 

@@ -21,8 +21,6 @@ node's report. That also has a `NodeState`, which is about the process: it becom
 initial sync has ended, and STANDBY when the node is drained.
 """
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Set
 from functools import lru_cache

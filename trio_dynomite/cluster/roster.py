@@ -3,8 +3,6 @@
 All parts of `cluster/` and `coordinator/` may use it, and it imports none of those that do.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 
 from attrs import define, field

@@ -1,7 +1,5 @@
 """What the connections to other nodes need from the coordinator above them, one protocol for each job."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:

@@ -6,7 +6,7 @@ rollback, repair, storage or backups, and a command that fails before `put` has 
 """
 
 from collections.abc import Callable, Iterable
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from attrs import Factory, field, frozen
 
@@ -18,7 +18,6 @@ from trio_dynomite.commands.refusals import check_size, quoted
 from trio_dynomite.data.databases import key_of
 from trio_dynomite.errors import CommandError
 
-Value = TypeVar("Value")
 _RDB_VERSION = 8
 """That of Redis 4, so every server with the module loads the payload. No such server writes it, so it also
 marks the payloads that need no check. Version 0.4.0 and the modules of storage servers store others."""
@@ -27,7 +26,7 @@ _DAMAGE = (CommandError, TypeError, ValueError, LookupError, OverflowError)
 
 
 @frozen(kw_only=True)
-class DataType(Generic[Value]):
+class DataType[Value]:
     """One type. Its commands name it in their specs, and reach its values by `get` and `put`."""
 
     name: str

@@ -8,7 +8,7 @@ import enum
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from attrs import define, field
 
@@ -74,7 +74,7 @@ Handler = Callable[[Keyspace, list[bytes]], bytes]
 UsesOf = Callable[[list[bytes]], Uses]
 ExtentsOf = Callable[[list[bytes], list[bytes]], list[Extent]]
 """Gets the arguments and the keys."""
-Access: TypeAlias = tuple[bytes, list[str]]
+type Access = tuple[bytes, list[str]]
 """A key and its flags: RO, RW, OW or RM, then access, update, insert, delete."""
 NumberOf = Callable[[bytes], int]
 """Returns the database that an argument names. Raises CommandError if it may not be used."""
@@ -138,7 +138,7 @@ class CommandSpec:
     """The arguments that need a permission for channels."""
     databases: Callable[[list[bytes]], Databases] | None = None
     """Finds the databases of a request, unless its keys or categories show that it uses the selected one."""
-    with_names: "Callable[[CommandSpec, list[bytes], int, NumberOf], Request] | None" = None
+    with_names: Callable[[CommandSpec, list[bytes], int, NumberOf], Request] | None = None
     """Does the work of `databases.named` for a command whose keys may be in different databases."""
     uses: UsesOf | None = None
     """Finds the elements that it reads, so that a disk can fetch them first (`uses.py`)."""
@@ -176,7 +176,7 @@ class CommandSpec:
     """Whether it runs the queued commands, and so has their keys and writes."""
 
     # These follow from the fields above.
-    subcommands: "dict[bytes, CommandSpec]" = field(init=False, factory=dict, eq=False, repr=False)
+    subcommands: dict[bytes, CommandSpec] = field(init=False, factory=dict, eq=False, repr=False)
     """Those of a container, by lower-case name without the container's. The table fills this."""
     container: str = field(init=False)
     """The name of a subcommand's container, otherwise empty."""
@@ -257,7 +257,7 @@ class CommandSpec:
         return keys if self.gather is Gather.NO else []
 
 
-Request: TypeAlias = tuple[CommandSpec, list[bytes]]
+type Request = tuple[CommandSpec, list[bytes]]
 
 ONE_KEY = (1, 1, 1)
 TWO_KEYS = (1, 2, 1)

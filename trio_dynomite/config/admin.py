@@ -1,7 +1,5 @@
 """`[admin]`: who may use the admin port, and how."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Annotated
 

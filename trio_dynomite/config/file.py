@@ -1,7 +1,5 @@
 """The configuration file of a running node, which can be read again and edited."""
 
-from __future__ import annotations
-
 import fcntl
 import hashlib
 import os
@@ -68,7 +66,7 @@ class ConfigFile:
             path = self.path.resolve()
             folder = path.parent.stat()
             overridden = sorted([name for name in self.overridden() if name.startswith(ACCESS)])
-        except (OSError, ConfigError):
+        except OSError, ConfigError:
             return b""
         place = (machine, folder.st_dev, folder.st_ino, path.name, overridden)
         return hashlib.sha256(repr(place).encode()).digest()[:16]

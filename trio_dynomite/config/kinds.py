@@ -73,12 +73,12 @@ class Text(str):
     __slots__ = ("origin",)
     origin: str
 
-    def __new__(cls, value: str, origin: str) -> "Text":
+    def __new__(cls, value: str, origin: str) -> Text:
         text = super().__new__(cls, value)
         text.origin = origin
         return text
 
-    def parts(self) -> list["Text"]:
+    def parts(self) -> list[Text]:
         """The items of a list, which text separates by commas."""
         return [Text(part.strip(), self.origin) for part in self.strip("[] ").split(",")]
 

@@ -21,7 +21,7 @@ from trio_dynomite.errors import ConfigError, ConfigProblem
 from trio_dynomite.wording import RUN_AS
 
 
-def _keys(section: "attrs.Attribute[Any]") -> list[str]:
+def _keys(section: attrs.Attribute[Any]) -> list[str]:
     table: Any = NodeSettings if section.name == "nodes" else section.type
     return [each.name for each in attrs.fields(table)]
 
@@ -262,6 +262,6 @@ def _origin(tree: dict[str, Any], place: Place) -> str | None:
             break
         try:
             value = value[step]
-        except (KeyError, IndexError, TypeError):
+        except KeyError, IndexError, TypeError:
             return None
     return value.origin if isinstance(value, Text) else None

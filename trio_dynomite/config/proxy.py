@@ -1,7 +1,5 @@
 """The settings of a proxy. It gets most from a node, so that all clients of a cluster meet the same rules."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any, get_type_hints
 

@@ -1,7 +1,5 @@
 """Edits to the text of `cluster.toml`: comments, order and everything else stay as they are."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from typing import Any, TypeGuard

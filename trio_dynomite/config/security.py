@@ -1,7 +1,5 @@
 """`[peers]` and `[tls]`: who may join the cluster, and which connections are encrypted."""
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Annotated

@@ -360,7 +360,7 @@ class Settings:
             return self.redis.memory_policy
         return "allkeys-lru" if self.storage.engine == kinds.MEMCACHED else self.limits.max_memory_policy
 
-    def of_node(self, name: str) -> "Settings":
+    def of_node(self, name: str) -> Settings:
         """As they are for node `name`, with its own engine and server. Raises KeyError."""
         node = self.node(name)
         storage, limits = evolve(self.storage, engine=self.engine_of(node)), self.limits

@@ -43,7 +43,7 @@ def read_file(path: Path, program: str = "trio-dynomite") -> dict[str, Any]:
         why = f"not TOML: {error.msg}{_foreign(error.doc[error.pos : error.pos + 1])}"
     except UnicodeDecodeError as error:
         why = f"not UTF-8: {error}"
-    except (ValueError, RecursionError):  # both are limits of Python's
+    except ValueError, RecursionError:  # both are limits of Python's
         why = "cannot be read: a number has thousands of digits, or hundreds of brackets stand in each other"
     except FileNotFoundError as error:
         why = f"cannot be read: {error.strerror}; to write one: {shlex.join([program, 'init', str(path)])}"

@@ -5,7 +5,7 @@ and each node is converted separately, so a mistake in one does not hide mistake
 """
 
 from collections.abc import Callable, Iterator
-from typing import Annotated, Any, TypeVar, get_args, get_origin
+from typing import Annotated, Any, get_args, get_origin
 
 import attrs
 from cattrs import Converter
@@ -23,10 +23,8 @@ from trio_dynomite.config.sources import Place, Problem
 from trio_dynomite.model import Level
 from trio_dynomite.wording import quoted_value
 
-T = TypeVar("T")
 
-
-def structure(table: object, into: type[T], place: Place, problems: list[Problem]) -> T | None:
+def structure[T](table: object, into: type[T], place: Place, problems: list[Problem]) -> T | None:
     """Convert `table` to `into`. If it has mistakes, add them to `problems` and return None."""
     try:
         return CONVERTER.structure(table, into)

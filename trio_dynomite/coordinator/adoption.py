@@ -12,8 +12,6 @@ The invariants:
 `moves/` decides when the ring changes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """Make the parts of a coordinator, and give each the others that it uses."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 

@@ -1,7 +1,5 @@
 """Let a node get every write that a majority of any datacenter has, as a backup needs it (`backup/`)."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from typing import TYPE_CHECKING
 

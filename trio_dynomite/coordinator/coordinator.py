@@ -4,8 +4,6 @@ It has no sockets, tasks or clock. The hub (or the simulator) calls `begin` with
 frames to the parts, and calls `end` when a turn is over.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from math import inf
 from typing import TYPE_CHECKING

@@ -8,8 +8,6 @@ That costs time, and the native core cannot do it. So it begins when such a requ
 (`Fetcher.careful`). It only saves waiting: a request that may not wait any more reads within its turn.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from math import inf
@@ -74,7 +72,7 @@ class _Run:
         self.keyspace.looked = NOT_READ
         try:
             return all(self._has(partial(lookup, self.keyspace, args)) for lookup in spec.lookups)
-        except (CommandError, UnreadableError):
+        except CommandError, UnreadableError:
             return True  # which the command will say, too
 
     def _has(self, needs: Callable[[], tuple[list[bytes], Uses]]) -> bool:

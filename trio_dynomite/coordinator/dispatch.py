@@ -5,8 +5,6 @@ this node's copy or the nearest one; at a quorum level it compares digests first
 primary and has a lease. No request overtakes an earlier one of its lane, or uses a locked key.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING

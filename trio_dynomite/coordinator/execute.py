@@ -5,8 +5,6 @@ A command's function gets only the keyspace and the arguments. So this is the on
 keyspace on which terms the command runs: protocol, user, whether it may block, and where its effects go.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from functools import partial

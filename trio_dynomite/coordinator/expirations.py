@@ -4,8 +4,6 @@ An expiry belongs to the node that was primary at its time. So a node that retur
 none of them.
 """
 
-from __future__ import annotations
-
 from attrs import define
 
 from trio_dynomite.coordinator.execute import Executor

@@ -28,8 +28,6 @@ has left unacknowledged. Then it takes over by the same four steps. So does a su
 full disk.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """Tell the parts of the coordinator that a connection to a peer has opened or ended."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from attrs import define

@@ -1,7 +1,5 @@
 """Encode long replies (`commands/long_replies.py`) in slices: one piece in a turn, the oldest reply first."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from io import BytesIO

@@ -4,8 +4,6 @@ The request waits meanwhile, and so do its client's later ones. Then it is route
 then does it look at its key.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from copy import copy
 from functools import partial

@@ -1,7 +1,5 @@
 """Answer the calls of other nodes. `forwarding/serving.py` serves the requests of their clients."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any

@@ -9,8 +9,6 @@ A late tick means that this process did not run. `on_late` is called with the ti
 is blamed for silence in that time.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from math import inf
 

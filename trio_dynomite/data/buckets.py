@@ -103,7 +103,7 @@ class _Map:
         """Return the same in portions, with cells as they are stored."""
         return [bucket.items() for bucket in self._all()]
 
-    def beyond(self, other: "_Map") -> Iterator[tuple[bytes, Record]]:
+    def beyond(self, other: _Map) -> Iterator[tuple[bytes, Record]]:
         """Iterate over the elements whose cells `other` lacks or has differently."""
         if self._only is not None and other._only is None:  # a few, perhaps of a million
             for element, kept in self._only.items():

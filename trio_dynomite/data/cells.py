@@ -12,7 +12,7 @@ from abc import abstractmethod
 from collections.abc import Callable, Iterable, Iterator
 from itertools import chain, islice
 from sys import getsizeof
-from typing import TYPE_CHECKING, Any, ClassVar, TypeGuard, TypeVar
+from typing import TYPE_CHECKING, Any, ClassVar, TypeGuard
 
 import xxhash
 from attrs import define, field
@@ -51,7 +51,6 @@ PART_BITS = 8
 """The leading bits of an element's place that choose its partial sum."""
 _PART_SHIFT = PLACE_BITS - PART_BITS
 _MADE_WEIGHT = 0x9E3779B97F4A7C15
-_T = TypeVar("_T")
 _SMALL = 128
 """Up to this number of elements, an iteration or a random choice examines all of them."""
 _CELLS_AN_ELEMENT = 10
@@ -126,7 +125,7 @@ class Cells:
         """Remove the `cell` of `element` without a tombstone."""
 
     @abstractmethod
-    def merge(self, other: "Cells", reset: int) -> None:
+    def merge(self, other: Cells, reset: int) -> None:
         """Merge another replica's cells, except those older than `reset`."""
 
     @abstractmethod
@@ -284,7 +283,7 @@ class Cells:
             if not cursor or len(found) >= count or most <= 0:
                 return cursor, found
 
-    def on(self, containers: Containers) -> "PythonCells":
+    def on(self, containers: Containers) -> PythonCells:
         """Copy the cells to other containers."""
         body = PythonCells(self.kind, containers)
         body.load(dict(chain.from_iterable(self.cells.portions())))
@@ -412,7 +411,7 @@ class PythonCells(Cells):
         dead = [len(name) for name, cell in cells.items() if type(cell) is tuple and cell[VALUE] is None]
         self.dead, self.dead_size = len(dead), sum(dead)
         self.live = len(cells) - self.dead
-        self.live_size = sum(map(live_size, cells, cells.values()))
+        self.live_size = sum(map(live_size, cells, cells.values(), strict=True))
         if self.kind == HASH:
             for element, cell in cells.items():
                 if type(cell) is tuple and cell[EXPIRES]:
@@ -639,7 +638,7 @@ def score_of(cell: Record) -> float:
     return score if counts is None else 0.0 + score + sum([count[2] for count in counts])
 
 
-def drawn_from(everything: list[_T], count: int, draw: Draw, *, distinct: bool) -> list[_T]:
+def drawn_from[T](everything: list[T], count: int, draw: Draw, *, distinct: bool) -> list[T]:
     """Return random items of a list that is not empty, as `Cells.random` does. Its order changes."""
     if not distinct:
         return [everything[draw(len(everything))] for _ in range(count)]

@@ -6,11 +6,11 @@ garbage collector also ignores dictionaries of byte strings, however large they 
 """
 
 from struct import Struct
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from trio_dynomite.data.record import Record
 
-CompactCell: TypeAlias = bytes | Record
+type CompactCell = bytes | Record
 """A cell as it is stored."""
 
 AT: Final = 13

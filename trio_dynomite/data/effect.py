@@ -31,7 +31,7 @@ record is gone, is a gap as well.
 """
 
 from collections.abc import Callable, Iterable
-from typing import Any, TypeAlias
+from typing import Any
 
 from trio_dynomite.data import elements
 from trio_dynomite.data.cells import Cells
@@ -66,7 +66,7 @@ PUT, EXPIRE, COUNT, PATCH, RECORD, FLUSH, WHOLE, CELLS, GONE, DATES, TALLY, REQU
 FIELDS = 6
 """Values per effect in a flat list."""
 
-Flat: TypeAlias = list[Any]
+type Flat = list[Any]
 """The native core has a type of its own that behaves like this list."""
 
 

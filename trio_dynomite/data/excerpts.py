@@ -5,7 +5,7 @@ a stream what some consumers read next. The least of them is an **outline**: an 
 """
 
 from itertools import chain, islice
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from trio_dynomite.data.cells import SORTED_SET, Cells
 from trio_dynomite.data.effect import pack_record
@@ -19,7 +19,7 @@ from trio_dynomite.data.uses import ALL
 _OUTLINE_MS = 3_600_000
 """No outline is used for so long: a lock that is in use is renewed within seconds."""
 
-Reader: TypeAlias = tuple[bytes, bytes, bytes]
+type Reader = tuple[bytes, bytes, bytes]
 """A group, a consumer, and the encoded id after which that reads its pending entries."""
 
 
@@ -35,15 +35,15 @@ class Extent(NamedTuple):
     """So many elements, from either end or for each reader. ALL is never used up."""
     readers: tuple[Reader, ...] = ()
 
-    def plus(self, other: "Extent") -> "Extent":
+    def plus(self, other: Extent) -> Extent:
         """Return what is enough for both, one after the other."""
         return Extent(min(self.number + other.number, ALL), (*dict.fromkeys(self.readers + other.readers),))
 
-    def minus(self, other: "Extent") -> "Extent":
+    def minus(self, other: Extent) -> Extent:
         """Return what is surely left after a command that needs `other`."""
         return self if self.number == ALL else Extent(self.number - other.number, self.readers)
 
-    def covers(self, other: "Extent") -> bool:
+    def covers(self, other: Extent) -> bool:
         """Whether it is enough for `other`."""
         return other.number <= self.number and all([one in self.readers for one in other.readers])
 

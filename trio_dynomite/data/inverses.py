@@ -47,7 +47,7 @@ class Replaced:
         if self._has(body):
             self.inverses.append(partial(body.take_back, body.inverse(operation)))
 
-    def add(self, later: "Replaced") -> None:
+    def add(self, later: Replaced) -> None:
         """Take over the inverses of later changes, if these are of the same body."""
         if later is not self and later.record is not None and self._has(later.record[COUNTS]):
             self.inverses += later.inverses

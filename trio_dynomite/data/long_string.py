@@ -93,7 +93,7 @@ class LongString:
         count = segments_in(self._size)
         return {at: segment for group in self._groups.values() for at, segment in group.items() if at < count}
 
-    def with_piece(self, offset: int, piece: bytes) -> "LongString":
+    def with_piece(self, offset: int, piece: bytes) -> LongString:
         """Return the version that has `piece` at `offset`. A gap before it is filled with zeros."""
         end = offset + len(piece)
         if type(piece) is not bytes or offset < 0 or end > max(_SIZE_MAX, self._size):
@@ -110,7 +110,7 @@ class LongString:
             group[index] = segment
         return LongString(max(self._size, end), groups, self.stored)
 
-    def without_piece(self, offset: int, length: int, replaced: bytes, size: int) -> "LongString":
+    def without_piece(self, offset: int, length: int, replaced: bytes, size: int) -> LongString:
         """Return the version of `size` bytes from which a piece of `length` bytes has made this one."""
         earlier = self.with_piece(offset, replaced.ljust(length, b"\0"))  # it may grow again
         return LongString(size, earlier._groups, self.stored)

@@ -67,7 +67,7 @@ class OpaqueBody:
         """As in `PatchedBody`."""
         self.apply(*inverse)
 
-    def on(self, containers: Containers) -> "OpaqueBody":
+    def on(self, containers: Containers) -> OpaqueBody:
         """As in `Body`. The bytes need no containers."""
         return OpaqueBody(self.kind, self.payload)
 
@@ -76,7 +76,7 @@ class OpaqueBody:
         return [OPAQUE, self.kind, self.payload]
 
     @classmethod
-    def unpack(cls, packed: Any) -> "OpaqueBody":
+    def unpack(cls, packed: Any) -> OpaqueBody:
         """Decode the result of `pack`."""
         return cls(intern(packed[1]), packed[2])
 

@@ -6,7 +6,7 @@ names the larger ones, which are compared next. So a difference costs about a ki
 the collection.
 """
 
-from typing import Final, TypeAlias
+from typing import Final
 
 from attrs import define, field
 
@@ -15,7 +15,7 @@ from trio_dynomite.data.cells import PART_BITS, PARTS_FROM, Cells
 from trio_dynomite.data.digests import DIGEST_BYTES, packed_digest
 from trio_dynomite.errors import ProtocolError
 
-Range: TypeAlias = tuple[int, int]
+type Range = tuple[int, int]
 """How many leading bits its places have in common, and these bits."""
 ROOT: Final[Range] = (0, 0)
 

@@ -35,7 +35,7 @@ of that body.
 `merge_cells` is commutative, associative and idempotent; a property test checks that.
 """
 
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 import xxhash
 
@@ -45,9 +45,9 @@ from trio_dynomite.errors import CommandError
 
 WRONG_TYPE = "WRONGTYPE Operation against a key holding the wrong kind of value"
 
-Count: TypeAlias = tuple[int, int, int]
+type Count = tuple[int, int, int]
 """(origin, sequence, total): `origin` is the timestamp at which a run of a node began."""
-Record: TypeAlias = tuple[int, Any, int, int, Any]
+type Record = tuple[int, Any, int, int, Any]
 
 STAMP: Final = 0
 VALUE: Final = 1

@@ -92,7 +92,7 @@ class ListBody:
         stop = min(stop, len(self.items))
         return self.containers.slice(self.items, start, stop) if start < stop else []
 
-    def on(self, containers: Containers) -> "ListBody":
+    def on(self, containers: Containers) -> ListBody:
         """Copy the elements to other containers."""
         body = ListBody(containers)
         body.items.extend(self.items)
@@ -103,7 +103,7 @@ class ListBody:
         return [LIST, list(self.items)]
 
     @classmethod
-    def unpack(cls, packed: Any) -> "ListBody":
+    def unpack(cls, packed: Any) -> ListBody:
         """Decode the result of `pack`."""
         body = cls()
         body.items.extend(packed[1])

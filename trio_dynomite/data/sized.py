@@ -6,7 +6,7 @@ together. Only the methods that bodies use keep it right.
 
 from collections import deque
 from collections.abc import Iterable
-from typing import Any
+from typing import Any, SupportsIndex
 
 from sortedcontainers import SortedDict
 
@@ -49,7 +49,7 @@ class SizedSequence(deque[bytes]):
         self.live_size += sum(map(len, more))
         return more
 
-    def insert(self, index: int, element: bytes) -> None:
+    def insert(self, index: SupportsIndex, element: bytes) -> None:
         """Insert an element before the one at `index`."""
         self.live_size += len(element)
         super().insert(index, element)

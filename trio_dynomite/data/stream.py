@@ -265,7 +265,7 @@ class StreamBody:
         return [STREAM, [encode(self.last_id), encode(self.max_deleted_id), self.added, entries, groups]]
 
     @classmethod
-    def unpack(cls, packed: list[Any], containers: Containers = MEMORY) -> "StreamBody":
+    def unpack(cls, packed: list[Any], containers: Containers = MEMORY) -> StreamBody:
         """Decode a body into containers."""
         last_id, max_deleted_id, added, listed, groups = packed[1]
         body = cls(containers.entries(), containers=containers)
@@ -275,14 +275,14 @@ class StreamBody:
         body.groups = {name: Group.unpack(group) for name, group in groups}
         return body
 
-    def on(self, containers: Containers) -> "StreamBody":
+    def on(self, containers: Containers) -> StreamBody:
         """Another body like this one, in other containers."""
         body = self.without_entries(containers)
         for entry_id, fields in self.items():
             body.entries[entry_id] = fields
         return body
 
-    def without_entries(self, containers: Containers) -> "StreamBody":
+    def without_entries(self, containers: Containers) -> StreamBody:
         """The same with only the counters and groups."""
         return StreamBody.unpack(self.pack_with([], self._packed_groups()), containers)
 

@@ -6,7 +6,7 @@ The native core replaces both containers by its own when it first changes them (
 """
 
 from collections.abc import Iterable, Iterator
-from typing import Any, TypeAlias
+from typing import Any
 
 from attrs import define, field
 from sortedcontainers import SortedDict, SortedList
@@ -14,7 +14,7 @@ from sortedcontainers import SortedDict, SortedList
 from trio_dynomite.data.entry_id import decode, encode
 from trio_dynomite.data.sized import shrink
 
-Pending: TypeAlias = tuple[bytes, int, int]
+type Pending = tuple[bytes, int, int]
 """(consumer, time of the last delivery in Unix milliseconds, number of deliveries)."""
 _GROUP, _CONSUMER, _PENDING = 1700, 480, 160
 """The bytes of an empty group, of a consumer, and of a pending entry."""
@@ -33,7 +33,7 @@ class Consumer:
     """The ids of its unacknowledged entries."""
 
 
-Head: TypeAlias = tuple[int, int | None]
+type Head = tuple[int, int | None]
 """(last id, entries read) of a group."""
 
 
@@ -142,7 +142,7 @@ class Group:
         return [encode(self.last_id), self.entries_read, pending, consumers]
 
     @classmethod
-    def unpack(cls, packed: list[Any]) -> "Group":
+    def unpack(cls, packed: list[Any]) -> Group:
         """Decode a group."""
         last_id, entries_read, pending, consumers = packed
         group = cls(decode(last_id), entries_read)

@@ -59,7 +59,7 @@ class Body(Protocol):
     def pack(self) -> list[Any]:
         """Encode it as values for a frame, for `unpack_body`."""
 
-    def on(self, containers: Containers) -> "Body":
+    def on(self, containers: Containers) -> Body:
         """Copy it to other containers."""
 
     def content_size(self) -> int:

@@ -4,7 +4,7 @@ A use is only a forecast. It may name too much or too little, and that changes n
 """
 
 from collections.abc import Iterable, Iterator
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from trio_dynomite.data.effect import FIELDS, PATCH, PUT, Flat
 from trio_dynomite.data.elements import ACTS, elements_of
@@ -106,14 +106,14 @@ class AtOnce(NamedTuple):
 
     `Every`, `Excess` and lists are always such uses. Long replies are not: they are read in pages."""
 
-    use: "Use"
+    use: Use
     removes: bool = False
     """Whether members of a sorted set are removed, which also reads their cells."""
 
 
 ALL = 1 << 60
 """The number for a use without a limit."""
-Use: TypeAlias = (
+type Use = (
     list[bytes]
     | Span
     | Pop
@@ -130,7 +130,7 @@ Use: TypeAlias = (
     | AtOnce
 )
 """A list has fields or members."""
-Uses: TypeAlias = Iterable[tuple[bytes, Use]]
+type Uses = Iterable[tuple[bytes, Use]]
 """Each with its key."""
 
 

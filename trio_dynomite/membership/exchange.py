@@ -49,7 +49,7 @@ class Exchange:
     table: Table
     outbox: Outbox
     updates: Updates
-    rng: "random.Random"
+    rng: random.Random
     brought_news: bool = False
     """The last pages contained changes, so the next comparison starts soon."""
 

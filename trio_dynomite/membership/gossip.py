@@ -76,7 +76,7 @@ class Gossip:
     names: Names
     prober: Prober
     exchange: Exchange
-    rng: "random.Random"
+    rng: random.Random
     other_heads: tuple[bytes, ...] = ()
     """Those of members with another `cluster.primaries`, which a cluster map overrides."""
     seeds: tuple[Address, ...] = ()
@@ -326,7 +326,7 @@ def make_gossip(
     others: Iterable[Member],
     settings: GossipSettings,
     identity: tuple[str, str],
-    rng: "random.Random",
+    rng: random.Random,
     now_s: float,
 ) -> Gossip:
     """The gossip of node `me`, which knows `others` at the start. `identity` is the cluster and the

@@ -65,7 +65,7 @@ class Member:
     """Whether its data outlives it. Older versions neither announce that nor pass it on."""
 
     @classmethod
-    def of(cls, node: Node, incarnation: int, state: NodeState = NodeState.UNKNOWN) -> "Member":
+    def of(cls, node: Node, incarnation: int, state: NodeState = NodeState.UNKNOWN) -> Member:
         """`node` as a living member."""
         return cls(incarnation=incarnation, state=state, **{name: getattr(node, name) for name in _OF_NODE})
 

@@ -70,7 +70,7 @@ class Prober:
 
     table: Table
     outbox: Outbox
-    rng: "random.Random"
+    rng: random.Random
     probe: Probe | None = None
     urgent: dict[str, None] = field(factory=dict)
     """Members to probe before all others."""

@@ -237,7 +237,7 @@ class Table:
         """The names of the other active members."""
         return list(self._living)
 
-    def sample(self, rng: "random.Random", count: int, but: str = "") -> list[Member]:
+    def sample(self, rng: random.Random, count: int, but: str = "") -> list[Member]:
         """Up to `count` random living members other than this node and `but`."""
         drawn: list[Member] = []
         for name in rng.sample(self._living, min(count + len(self.suspicions) + 1, len(self._living))):

@@ -4,8 +4,6 @@ A step is a function with some **signs**. It runs if one of them holds when its 
 if it has none. The core looks at signs without running any Python code (`watch.pyx`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import Any, NamedTuple

@@ -7,8 +7,6 @@ Without the native core, the thread needs the GIL. Python code yields that every
 single long call of a library, such as a large write to RocksDB, does not.
 """
 
-from __future__ import annotations
-
 import select
 import socket
 import threading

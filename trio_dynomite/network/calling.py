@@ -1,7 +1,5 @@
 """Connect to other nodes, and authenticate them with TLS and the secret before any frame is sent."""
 
-from __future__ import annotations
-
 import secrets
 import socket
 import ssl

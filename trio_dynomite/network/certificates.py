@@ -4,8 +4,6 @@ Files are reloaded when they change. Open connections keep their certificate. If
 for example because only one has been replaced yet, the old certificate stays in use.
 """
 
-from __future__ import annotations
-
 import ssl
 from collections.abc import Callable, Sequence
 from datetime import UTC, datetime

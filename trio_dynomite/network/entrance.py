@@ -4,8 +4,6 @@ The first byte distinguishes TLS, a proof of the secret, and plain frames. Until
 authenticated, the limits of `links/strangers.py` apply.
 """
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Callable
 from functools import partial

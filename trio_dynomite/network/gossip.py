@@ -5,8 +5,6 @@ immediately or dropped, as the network may drop them, too. A task resolves host 
 resolved, its datagrams are dropped. Later the known address stays in use while the name is resolved again.
 """
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
@@ -133,7 +131,7 @@ class GossipTask:
         """The address in the socket's format if `host` is numeric, otherwise None."""
         try:
             return str(socket.getaddrinfo(host, self.port, **self._wish(socket.AI_NUMERICHOST))[0][4][0])
-        except (OSError, UnicodeError):
+        except OSError, UnicodeError:
             return None
 
     def _wish(self, flags: int = 0) -> dict[str, int]:
@@ -155,7 +153,7 @@ class GossipTask:
         address = self._hosts.get(host, (None, 0.0))[0]
         try:
             found = await trio.socket.getaddrinfo(host, self.port, **self._wish())
-        except (OSError, UnicodeError):
+        except OSError, UnicodeError:
             again_s = self.endpoint.clock() + 1.0
         else:
             address, again_s = str(found[0][4][0]), self.endpoint.clock() + LOOKUP_AGAIN_S

@@ -5,8 +5,6 @@ cross-sign the new CA with the former one. Nodes and proxies share these cross-c
 Without a secret, the seed is random, and that file is its only place.
 """
 
-from __future__ import annotations
-
 import os
 import secrets
 import ssl
@@ -86,7 +84,7 @@ def trusted(settings: Settings, file: str | Path) -> str:
     try:
         for_clients = Path(file).with_name(CA_FOR_CLIENTS).read_bytes()
         return current(settings) + authority.pem(x509.load_pem_x509_certificates(for_clients)).decode()
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return current(settings)
 
 
@@ -229,11 +227,11 @@ def _read(path: Path) -> Kept | None:
     try:
         kept = msgspec.msgpack.decode(path.read_bytes(), type=Kept)
         _decoded(kept.crossed)
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return None
     except OSError as error:
         raise _unusable(f"{path} cannot be read: {error.strerror}") from None
-    except (msgspec.DecodeError, ValueError):
+    except msgspec.DecodeError, ValueError:
         raise _unusable(
             f"{path} is damaged: delete it. Without peers.secret, clients then need the new CA"
         ) from None

@@ -9,8 +9,6 @@ no answer, and changes nothing. A node that has just started knows no numbers ye
 outdated, which its incarnations show.
 """
 
-from __future__ import annotations
-
 import hmac
 import os
 from typing import TYPE_CHECKING
@@ -114,7 +112,7 @@ class Seal:
 
         try:
             return self._aead.decrypt(nonce, data, _ENCRYPTED)
-        except (InvalidTag, ValueError):  # the second: it is too short
+        except InvalidTag, ValueError:  # the second: it is too short
             return None
 
     def _mac(self, data: bytes) -> bytes:

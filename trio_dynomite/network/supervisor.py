@@ -5,8 +5,6 @@ When the failure detector declares the peer down, it cancels the scope: the link
 in flight is resolved, and unacknowledged writes become hints. The next round opens a new scope.
 """
 
-from __future__ import annotations
-
 import random
 import socket
 from collections.abc import Awaitable, Callable

@@ -25,7 +25,7 @@ class Trust(NamedTuple):
         return {"tls": True, "tls_ca": self.ca, "tls_cert": self.cert, "tls_key": self.key}
 
 
-def trust_of(settings: "Settings", file: str | Path, ca: str = "") -> Trust:
+def trust_of(settings: Settings, file: str | Path, ca: str = "") -> Trust:
     """Return the certificates for a configuration. `ca` replaces its own. Raises ConfigError."""
     from trio_dynomite.config.reaching import shown_certificate
     from trio_dynomite.network.issuing import trusted

@@ -1,7 +1,5 @@
 """Keep what was changed at run time when a node has lost its storage server, and begins a new run."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import TYPE_CHECKING
 

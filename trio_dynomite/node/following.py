@@ -1,7 +1,5 @@
 """What a proxy follows of the nodes beside their ring: levels, eviction, and their file's users."""
 
-from __future__ import annotations
-
 from collections.abc import Container
 from typing import TYPE_CHECKING, Any
 

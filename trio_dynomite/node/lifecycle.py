@@ -1,7 +1,5 @@
 """Run a node until it is stopped; start it again when its storage server was lost."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING

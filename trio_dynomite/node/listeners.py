@@ -1,7 +1,5 @@
 """The listeners of a node, one for each port, and how their connections are served."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import closing
 from functools import partial

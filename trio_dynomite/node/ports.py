@@ -4,8 +4,6 @@ A previous process of the node may still be stopping, so the check waits for tha
 program uses them, and restarting the node would not help.
 """
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import os
@@ -108,7 +106,7 @@ async def _by_whom(settings: Settings, name: str) -> str:
             async with await trio.open_tcp_stream(node.host, node.peer_port) as stream:
                 await stream.send_all(_question(settings, name))
                 kind, fields = await _answer(stream)
-        except (OSError, ProtocolError, LookupError, trio.BrokenResourceError):
+        except OSError, ProtocolError, LookupError, trio.BrokenResourceError:
             return "another program has it; stop that one, or change the setting"
         if kind == Kind.MEMBERS:
             return f"{fields[0]} of this cluster runs there already"

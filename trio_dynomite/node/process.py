@@ -6,8 +6,6 @@ Optional parts (memcached's protocol, seeds, storage servers) are imported only 
 owns a socket, a file or a kind of work for as long as it runs. The work itself happens in turns.
 """
 
-from __future__ import annotations
-
 import os
 import random
 import secrets

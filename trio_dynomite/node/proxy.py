@@ -3,8 +3,6 @@
 `cluster/proxy.py` has the rules.
 """
 
-from __future__ import annotations
-
 import random
 import secrets
 import socket

@@ -11,8 +11,6 @@ This is the only place where a node is put together. The process (`process.py`) 
 4. `flushed`. If `has_more`, another turn follows; otherwise `ticker.look` sets the alarm.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Container
 from functools import partial
 from random import Random

@@ -41,7 +41,7 @@ class Record:
         """What is recorded of the cluster. A file that cannot be read may say anything."""
         try:
             return self._read().get(self.name)
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return Recorded(0, has_peers=True)
 
     def objection(self) -> str:

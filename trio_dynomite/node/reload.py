@@ -1,7 +1,5 @@
 """The configuration of a running node: read again at SIGHUP, and written by CONFIG REWRITE or for homes."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable, Iterable, Sequence
 from enum import Enum

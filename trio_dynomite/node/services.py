@@ -7,8 +7,6 @@ tried again after a backoff. So a side job must release what it holds when it fa
 A side job may run turns. If the node's own work in such a turn fails, that still ends the node (`Hub.turn`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 
 import trio

@@ -1,7 +1,5 @@
 """Drive a node with a hub: this machine's sockets and clocks."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable
 from functools import partial

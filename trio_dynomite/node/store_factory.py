@@ -4,8 +4,6 @@ A storage engine is imported only by nodes that use it. That saves time and memo
 be installed elsewhere.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from contextlib import suppress

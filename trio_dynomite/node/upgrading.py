@@ -4,8 +4,6 @@ Such a node could not talk to its peers, or would lock out the clients. Its dire
 nodes that run: a cache has no directory.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING

@@ -4,8 +4,6 @@ Fields travel as in `messages.py`. The hops of an entry tell the two kinds apart
 the call's name. A node answers None to a call that it does not know.
 """
 
-from __future__ import annotations
-
 import enum
 from typing import Any, ClassVar, Self
 

@@ -7,10 +7,8 @@ are ignored.
 The node that opened a connection sends the requests; the other one sends the answers.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
-from typing import Any, ClassVar, TypeVar
+from typing import Any, ClassVar
 
 import msgspec
 from attrs import frozen
@@ -20,8 +18,6 @@ from trio_dynomite.errors import ProtocolError
 from trio_dynomite.membership.member import decode_member
 from trio_dynomite.model import Level, Node, NodeState
 from trio_dynomite.protocol.frames import Kind, encode_body, frame
-
-T = TypeVar("T")
 
 
 class Fields(msgspec.Struct, array_like=True):
@@ -37,7 +33,7 @@ class Fields(msgspec.Struct, array_like=True):
         return fields
 
 
-def checked(value: Any, form: type[T]) -> T:
+def checked[T](value: Any, form: type[T]) -> T:
     """Convert a decoded value to `form`. Raises ProtocolError."""
     try:
         return msgspec.convert(value, form)
@@ -177,7 +173,8 @@ class Ping(Report):
     @classmethod
     def of(cls, report: Report, identity: Any, stamp_ms: int = 0, accepts: Accepts = ()) -> Ping:
         """Make a ping with this report."""
-        return cls(*(*astuple(report), identity, stamp_ms, accepts))
+        fields: tuple[Any, ...] = (*astuple(report), identity, stamp_ms, accepts)
+        return cls(*fields)
 
 
 class Pong(Report):
@@ -189,7 +186,8 @@ class Pong(Report):
     @classmethod
     def of(cls, report: Report, accepts: Accepts = ()) -> Pong:
         """Make a pong with this report."""
-        return cls(*(*astuple(report), accepts))
+        fields: tuple[Any, ...] = (*astuple(report), accepts)
+        return cls(*fields)
 
 
 class Busy(Message):

@@ -131,7 +131,7 @@ class RequestReader:
                 return before + commands if before else commands
             if command is not False:
                 raise TypeError
-        except (TypeError, hiredis.ProtocolError):
+        except TypeError, hiredis.ProtocolError:
             # Not a valid command: the slower parser finds the right error.
             self._fast = hiredis.Reader()
             return self._careful(data, 0, before)

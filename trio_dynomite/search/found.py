@@ -1,16 +1,14 @@
 """What goes into an index, and what a search gets out of it."""
 
 from collections.abc import Callable, Generator
-from typing import TypeAlias, TypeVar
 
 from attrs import define, frozen
 
 from trio_dynomite.protocol.calls import Statistics
 
-_Result = TypeVar("_Result")
-Sliced: TypeAlias = Generator[None, None, _Result]
+type Sliced[Result] = Generator[None, None, Result]
 """Work that yields after about a millisecond at most, and returns its result."""
-Content: TypeAlias = dict[bytes, bytes] | bytes
+type Content = dict[bytes, bytes] | bytes
 """The fields of a hash, or the text of a JSON document."""
 
 

@@ -294,7 +294,7 @@ class Index:
         self._due_ms[number] = due_ms
 
 
-def _count(counted: "SortedList[int]", positions: range | None) -> int:
+def _count(counted: SortedList[int], positions: range | None) -> int:
     if positions is None:
         return len(counted)
     return max(0, counted.bisect_left(positions.stop) - counted.bisect_left(positions.start))

@@ -8,8 +8,6 @@ turn takes twice as many slices as the last. A single burst thus pauses nobody. 
 instead.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from itertools import islice
 from typing import TYPE_CHECKING

@@ -4,8 +4,6 @@ A definition is stored as its FT.CREATE request, among the libraries of function
 kept with the data and backed up as they are (`commands/scripting/shared.py`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from typing import TYPE_CHECKING

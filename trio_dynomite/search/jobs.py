@@ -1,9 +1,7 @@
 """The searches of one index at a replica: their deadlines, their slices, and the fields of their rows."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Generator
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
@@ -22,7 +20,7 @@ from trio_dynomite.search.replies import returned_fields
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.coordinator import Coordinator
 
-Work: TypeAlias = Generator[bool | None, None, None]
+type Work = Generator[bool | None]
 """It yields at the end of each slice: True if the disk will call back."""
 ENDED: Any = object()
 

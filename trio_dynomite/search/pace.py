@@ -2,15 +2,12 @@
 
 from collections.abc import Callable, Iterable
 from itertools import islice
-from typing import TypeVar
 
 from trio_dynomite.search.found import Sliced
 
 STEPS_A_SLICE = 8192
 """A step is about one lookup in a large table, or 50 to 100 ns."""
 _STEPS_A_BATCH = 16
-_Item = TypeVar("_Item")
-_Result = TypeVar("_Result")
 
 
 class Pace:
@@ -29,11 +26,11 @@ class Pace:
         self.steps = 0
         return True
 
-    def gather(
-        self, items: Iterable[_Item], work: Callable[[list[_Item]], Iterable[_Result] | None], cost: int = 1
-    ) -> Sliced[list[_Result]]:
+    def gather[Item, Result](
+        self, items: Iterable[Item], work: Callable[[list[Item]], Iterable[Result] | None], cost: int = 1
+    ) -> Sliced[list[Result]]:
         """Pass the items to `work` in batches, and join its results. Each item takes `cost` steps."""
-        results: list[_Result] = []
+        results: list[Result] = []
         rest, size = iter(items), STEPS_A_SLICE // cost or 1
         while True:
             batch = list(islice(rest, size))
@@ -44,11 +41,11 @@ class Pace:
                 return results
 
 
-def finished(work: Sliced[_Result]) -> _Result:
+def finished[Result](work: Sliced[Result]) -> Result:
     """Do all slices at once."""
     try:
         while True:
             next(work)
     except StopIteration as end:
-        result: _Result = end.value
+        result: Result = end.value
         return result

@@ -80,28 +80,28 @@ class Near:
 class And:
     """All parts. Without any, as for a query of stop words, nothing matches."""
 
-    parts: "tuple[Node, ...]"
+    parts: tuple[Node, ...]
 
 
 @frozen
 class Or:
     """One of the parts."""
 
-    parts: "tuple[Node, ...]"
+    parts: tuple[Node, ...]
 
 
 @frozen
 class Not:
     """`-part`"""
 
-    part: "Node"
+    part: Node
 
 
 @frozen
 class Optional:
     """`~part`: it matches everything, and adds to the score of what its part matches."""
 
-    part: "Node"
+    part: Node
 
 
 Node = Everything | Tags | Range | Word | Phrase | Missing | Near | And | Or | Not | Optional

@@ -1,7 +1,5 @@
 """Ask the replicas of all ranges about an index, and combine their answers."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Any

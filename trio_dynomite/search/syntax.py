@@ -12,7 +12,6 @@ Source: https://redis.io/docs/latest/develop/ai/search-and-query/advanced-concep
 """
 
 import re
-from typing import TypeAlias
 
 from trio_dynomite.errors import CommandError
 from trio_dynomite.search.arguments import unsupported
@@ -34,7 +33,7 @@ from trio_dynomite.search.schema import Field
 DEPTH_MAX = 100
 """The levels of groups, negations and field scopes."""
 
-_Scope: TypeAlias = tuple[Field, ...] | None
+type _Scope = tuple[Field, ...] | None
 """The text fields in which words are searched; None: all."""
 _EVERYTHING = Everything()
 _STAR = re.compile(rb"\s*+(?:\*|\(\s*+\*\s*+\)|\(\s*+\(\s*+\*\s*+\)\s*+\))\s*+(?:=>|\Z)")

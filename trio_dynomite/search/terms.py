@@ -1,7 +1,7 @@
 """The tags or words of a field, each with the documents that have it."""
 
 from itertools import takewhile
-from typing import Any, AnyStr, Generic
+from typing import Any, AnyStr
 
 from sortedcontainers import SortedList
 
@@ -18,7 +18,7 @@ SHARDS = 64
 _TERM_BYTES, _PAIR_BYTES, _POSTINGS_BYTES = 90, 56, 140
 
 
-class Terms(Generic[AnyStr]):
+class Terms[AnyStr: (bytes, str)]:
     """An inverted index. Most terms have one document, so that takes only its number, or a pair."""
 
     def __init__(self) -> None:

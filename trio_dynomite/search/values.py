@@ -70,7 +70,7 @@ class _JsonReader:
         try:
             try:
                 tree = self._decode(text)
-            except (ValueError, RecursionError):  # usually the root is no object
+            except ValueError, RecursionError:  # usually the root is no object
                 tree = decoded(text)
             root, budget = ([tree], 0, None), Budget()
             budget.allow(len(text))

@@ -14,7 +14,7 @@ from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Collection, Iterator
 from itertools import islice
 from operator import attrgetter
-from typing import Any, TypeAlias
+from typing import Any
 
 import numpy as np
 from attrs import define
@@ -24,8 +24,8 @@ from trio_dynomite.errors import CommandError
 from trio_dynomite.search.found import Sliced
 from trio_dynomite.search.schema import ELEMENT_BYTES, Metric, Space
 
-Array: TypeAlias = NDArray[Any]
-_Estimates: TypeAlias = tuple[Array, Array, Array]
+type Array = NDArray[Any]
+type _Estimates = tuple[Array, Array, Array]
 """The numbers of some documents, and the least and the most that their distances can be; NaN if unknown."""
 
 _FORMATS = {"FLOAT32": "<f4", "FLOAT64": "<f8", "FLOAT16": "<f2", "INT8": "i1", "UINT8": "u1"}

@@ -4,8 +4,6 @@ An id is the count of its node's connections, followed by 16 bits that differ be
 grow, as in Redis, and stay below 2^53, which clients in JavaScript need.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 

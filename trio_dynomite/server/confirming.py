@@ -1,7 +1,5 @@
 """Whether enough nodes have a change that all of them store: of functions, indexes or users."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from trio_dynomite.coordinator.routing.levels import shortfall

@@ -4,8 +4,6 @@ A command is **regular** if its spec says where its keys are. The core then chec
 the keys itself. For the others, it asks Python (`native.py`).
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from trio_dynomite.commands.databases import MOVE

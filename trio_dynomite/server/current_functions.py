@@ -9,8 +9,6 @@ Only the client's node checks. A node to which it forwards a call has got its fu
 does not wait for a node whose connection was reset; if that node has not noticed, its lease still has to end.
 """
 
-from __future__ import annotations
-
 from functools import partial
 from math import inf
 from typing import TYPE_CHECKING

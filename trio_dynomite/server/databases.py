@@ -1,7 +1,5 @@
 """The numbered databases of a node."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """Replies that depend on other nodes: they may be known immediately, or take a place in the queue."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Any

@@ -3,8 +3,6 @@
 Only commands of sessions or nodes in some mode (`modes.py`) need this.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from trio_dynomite.commands.spec import CommandSpec

@@ -1,7 +1,5 @@
 """Send the requests of a node's clients to the homes of their keys, and hold them while a home moves."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING
 

@@ -3,8 +3,6 @@
 Source: `clientsCronHandleTimeout` in Valkey's `timeout.c`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 

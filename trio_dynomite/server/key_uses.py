@@ -4,8 +4,6 @@ The command runs as usual, and then the replicas are asked. The hottest answer c
 script cannot wait for that, and has the figure of the node that runs it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING

@@ -8,8 +8,6 @@
    that connects later wants this very node, and gets NOREPLICAS.
 """
 
-from __future__ import annotations
-
 from math import inf
 from typing import TYPE_CHECKING
 

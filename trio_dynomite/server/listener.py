@@ -3,8 +3,6 @@
 Accepting inside the turn costs no task per connection, and a burst of ten thousand is a few turns.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import socket

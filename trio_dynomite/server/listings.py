@@ -5,8 +5,6 @@ queued before it, and no later ones. So the keys that the unit writes are left o
 tells which of them exist at the listing's place.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from typing import TYPE_CHECKING

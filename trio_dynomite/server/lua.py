@@ -8,8 +8,6 @@ restrictions, its name is sent along (`internal_commands.AS`), and every command
 that user.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from time import monotonic

@@ -11,8 +11,6 @@
 The answers to CLUSTER and SENTINEL follow from this, and so does `leaving.py`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from math import inf
 from typing import TYPE_CHECKING

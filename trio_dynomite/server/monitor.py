@@ -1,7 +1,5 @@
 """MONITOR: send every command of this node's clients to those that monitor."""
 
-from __future__ import annotations
-
 from time import time
 from typing import TYPE_CHECKING
 

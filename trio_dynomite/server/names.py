@@ -1,7 +1,5 @@
 """Limit the names that a node stores for a client: channels, patterns and watched keys."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 

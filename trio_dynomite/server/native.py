@@ -12,8 +12,6 @@ its requests for MONITOR itself. For clients' caches, it reports a written key o
 has it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from itertools import takewhile

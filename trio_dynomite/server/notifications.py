@@ -6,8 +6,6 @@ only to its own nodes. Cluster clients subscribe at every primary, so a `shard_p
 its own keys. Source: https://valkey.io/topics/notifications
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from functools import cache, partial

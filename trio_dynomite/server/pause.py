@@ -3,8 +3,6 @@
 It affects only requests to this node. Other nodes still write to the keys here.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from attrs import define

@@ -4,8 +4,6 @@ Sessions whose user has no restrictions skip the check. The others have the mode
 called for each of their commands.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 

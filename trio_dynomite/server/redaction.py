@@ -3,8 +3,6 @@
 Source: the callers of `redactClientCommandArgument` in Redis.
 """
 
-from __future__ import annotations
-
 REDACTED = b"(redacted)"
 _SECRETS = frozenset([b"requirepass", b"masterauth", b"masteruser", b"primaryauth", b"primaryuser"])
 

@@ -4,8 +4,6 @@ If one may have been lost between the nodes, that client is told to drop all key
 reached. Until then, the tracking client has a broken redirect.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING

@@ -4,8 +4,6 @@ A node does nothing else while a script runs, not even answer heartbeats. Unlike
 peers of 0.4.0 and those without UDP, and lasts as long as `timeouts.script` allows.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING

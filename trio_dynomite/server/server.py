@@ -1,7 +1,5 @@
 """The server: the sessions of one node, and what they share."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sized
 from heapq import heappop, heappush
 from math import ceil, inf

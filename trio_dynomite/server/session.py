@@ -3,8 +3,6 @@
 Most replies are there at once and leave together. The others take a place in the queue of its `Connection`.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Callable, Mapping

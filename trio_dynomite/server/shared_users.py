@@ -4,8 +4,6 @@ A node answers a change when it has stored it, and it has heard its peers before
 nothing. It outlives the nodes, so what it tells counts only if it is newer than their history.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable
 from functools import partial
 from typing import TYPE_CHECKING, Any

@@ -5,8 +5,6 @@ primary has changed. A connection therefore keeps the keys that this node has gi
 primary before, and for SCAN, all that it has had. Keys may then come twice.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Container
 from typing import TYPE_CHECKING
 

@@ -5,8 +5,6 @@ cannot fail is answered here. Anything else changes nothing, and takes the usual
 the transaction from the session, and runs it like one that has arrived whole.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
 
@@ -36,7 +34,7 @@ def answer(session: Session, client: Client, args: list[bytes]) -> bytes | None:
         if session.state.transaction is not None:
             return _queue(session, args)
         reply = _ANSWERS[args[0].lower()](session, args)
-    except (CommandError, UnreadableError):
+    except CommandError, UnreadableError:
         return None
     session.describe_modes(client)
     return reply

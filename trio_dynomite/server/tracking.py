@@ -10,8 +10,6 @@ A request may run long after its keys were remembered. Where that leaves a doubt
 surplus notification costs it one read, but a missing one leaves its cache stale for ever.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING

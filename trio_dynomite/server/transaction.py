@@ -15,8 +15,6 @@ follows runs before the unit of that FCALL. CLIENT CACHING applies to the reads 
 later. CLIENT TRACKING ON cannot, so it invalidates what they have read.
 """
 
-from __future__ import annotations
-
 from collections import Counter, deque
 from collections.abc import Callable, Iterator
 from functools import cached_property, partial, reduce

@@ -7,8 +7,6 @@ happens when somebody asks `Blocking` about the client, when the client sends mo
 queue, when primaries or homes change, and at the next tick.
 """
 
-from __future__ import annotations
-
 from math import inf
 from typing import TYPE_CHECKING, cast
 

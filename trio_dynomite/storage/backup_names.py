@@ -44,7 +44,7 @@ def keys_in(backup: Path) -> int:
     """Return about how many keys a backup has; 1 if it does not say, as those of older versions."""
     try:
         return int((backup / _KEYS).read_bytes())
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return 1
 
 

@@ -5,8 +5,6 @@ key, which visits no element. Only the core's cells can do that: other hashes, s
 decoded in steps, and written like those of any RESTORE.
 """
 
-from __future__ import annotations
-
 from collections.abc import Generator, Iterator
 from itertools import chain, islice
 from typing import TYPE_CHECKING, Any

@@ -9,16 +9,13 @@ This node's own calls and effects do not wait, except for quorum frames (`cluste
 Others that must use `AfterCommit`.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from attrs import define, field
 
-Output = TypeVar("Output")
-Kept = deque[tuple[int, Output]]
+type Kept[Output] = deque[tuple[int, Output]]
 """(commit, output that may leave when it is safe), in order."""
 
 
@@ -50,7 +47,7 @@ class Gate:
         """Whether any commit is not safe yet."""
         return self.made > self.safe
 
-    def holds(self, channel: Held, kept: Kept[Output], output: Output) -> bool:
+    def holds[Output](self, channel: Held, kept: Kept[Output], output: Output) -> bool:
         """Whether a channel's output of this turn must wait. If so, it is added to `kept`."""
         if not kept:
             if self.made <= self.safe:
@@ -59,7 +56,7 @@ class Gate:
         kept.append((self.made, output))
         return True
 
-    def let_out(self, channel: Held, kept: Kept[Output], send: Callable[[Output], None]) -> None:
+    def let_out[Output](self, channel: Held, kept: Kept[Output], send: Callable[[Output], None]) -> None:
         """Send the part of `kept` that is safe. The channel waits on for the rest."""
         while kept and kept[0][0] <= self.safe:
             send(kept.popleft()[1])

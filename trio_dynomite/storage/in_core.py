@@ -25,9 +25,9 @@ if TYPE_CHECKING:
 class InCore(Store):
     """A store on which the native core runs requests and merges effects."""
 
-    strings: "Keyspace" = field(init=False)
+    strings: Keyspace = field(init=False)
     """The native core's view of the store."""
-    _table: "Table" = field(init=False)
+    _table: Table = field(init=False)
     _merge_other: Callable[..., bool] = field(init=False)
     """Merges an effect that the core cannot, as `_apply` does."""
 
@@ -102,7 +102,7 @@ class InCore(Store):
 class BodiesInCore(InCore):
     """One whose collections are native, too."""
 
-    merger: "Merger" = field(init=False)
+    merger: Merger = field(init=False)
     """The native core's view of them."""
     _bodies: NativeBodies = field(factory=NativeBodies, init=False)
 

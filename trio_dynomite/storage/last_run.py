@@ -5,8 +5,6 @@ external Redis, a second line has its address and database. A third line has a r
 storage, so that the next run notices if that has lost data. With snapshots, it is 1 once a run has seen one.
 """
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 from pathlib import Path
@@ -35,9 +33,9 @@ def read_last_run(folder: Path) -> LastRun | None:
         first, _, rest = (folder / LAST_RUN).read_text("utf-8").partition("\n")
         place, _, write_counter = rest.partition("\n")
         return LastRun(*first.split(), place=place.strip(), write_counter=int(write_counter or 0))
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return None
-    except (OSError, TypeError, ValueError):
+    except OSError, TypeError, ValueError:
         return LastRun("", BEHIND)
 
 

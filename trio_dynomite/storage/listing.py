@@ -4,7 +4,6 @@ Writes keep no lists for this, except whether a numbered database was ever used,
 """
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import TypeAlias
 
 from attrs import define, field
 
@@ -52,7 +51,7 @@ class Dates:
         return count, left_ms // count if count and left_ms < 1 << 63 else 0
 
 
-Tally: TypeAlias = tuple[int, int, int]
+type Tally = tuple[int, int, int]
 """The number of keys, how many of them expire, and the milliseconds that those have left together."""
 NOTHING: Tally = (0, 0, 0)
 

@@ -67,7 +67,7 @@ class MemoryStore(Store):
 class NativeStore(BodiesInCore, MemoryStore):
     """The same with the native core's table: a third of the memory, and no object for each record."""
 
-    _calendar: "Calendar" = field(init=False)
+    _calendar: Calendar = field(init=False)
     _free_flushed: Callable[[], bool] = field(init=False)
 
     def __attrs_post_init__(self) -> None:
@@ -106,7 +106,8 @@ class NativeStore(BodiesInCore, MemoryStore):
     def keys(self, slot: int) -> Iterator[bytes]:
         """As in `Store`. Copying those of a huge slot would take too long."""
         records: Any = self.records[slot]
-        return iter(records.keys_in_steps() if self.is_huge(slot) else records)
+        keys: Iterable[bytes] = records.keys_in_steps() if self.is_huge(slot) else records
+        return iter(keys)
 
     def encode_page(self, slot: int, room: int) -> tuple[list[bytes], Iterable[bytes]]:
         """Return a snapshot's page with the usual records of a slot, and its other keys."""

@@ -18,7 +18,7 @@ too, if it makes the first change since a failover while the ring changes or a r
 from bisect import bisect_left
 from collections.abc import Iterable, Sequence
 from operator import itemgetter
-from typing import Any, TypeAlias
+from typing import Any
 
 from attrs import define, field
 
@@ -34,7 +34,7 @@ from trio_dynomite.data.types import PatchedBody
 from trio_dynomite.protocol.frames import decode_body, encode_body
 from trio_dynomite.storage.patches import Patches
 
-Step: TypeAlias = tuple[int, int, Operations]
+type Step = tuple[int, int, Operations]
 """The timestamps of a version and of the one before it, and what leads back there."""
 _STORED_BYTES = 32 << 10
 """Each commit writes all open steps again. Inverses beyond this stay in memory."""

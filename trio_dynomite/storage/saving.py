@@ -3,13 +3,11 @@
 A copy is a snapshot of memory (`snapshotter.py`) or a backup of a database (`rocksdb/backups.py`).
 """
 
-from __future__ import annotations
-
 import math
 import time
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any, ClassVar, TypeVar
+from typing import Any, ClassVar
 
 import trio
 from attrs import define, field
@@ -21,8 +19,6 @@ OnSaved = Callable[[str | None], None]
 Turn = Callable[[Callable[[], None]], object]
 """Runs a function in a turn of the hub."""
 _PATIENCE_S = 60.0
-
-T = TypeVar("T")
 
 
 @define(eq=False, kw_only=True)
@@ -131,7 +127,7 @@ class Saver:
             self.turn(notify)
 
 
-async def read_in_turn(
+async def read_in_turn[T](
     turn: Turn, when_here: Callable[[Callable[[], None]], bool], read: Callable[[], T]
 ) -> T:
     """Return what `read` returns in a turn in which its records are here, or raise what it raises.

@@ -4,9 +4,7 @@ A change is an operation on the body. It runs here and is sent as a PATCH, which
 same version. The first change makes the record, and is sent as a WHOLE.
 """
 
-from __future__ import annotations
-
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import islice
 from typing import Any
 
@@ -71,7 +69,8 @@ class ListView:
         return element
 
     def __iter__(self) -> Iterator[bytes]:
-        return iter(self._body.items)
+        elements: Iterable[bytes] = self._body.items
+        return iter(elements)
 
     def __reversed__(self) -> Iterator[bytes]:
         backwards: Iterator[bytes] = reversed(self._body.items)

@@ -10,8 +10,6 @@ The members of the cluster must not be as old as the last snapshot. So each chan
 beside it: their checksum (CRC-32, 4 bytes), then the members.
 """
 
-from __future__ import annotations
-
 import gc
 import os
 import time

@@ -4,8 +4,6 @@ It compares what its directory has noted (`last_run.py`, `members_file.py`), or 
 process knew, with what its storage has. Processes and the simulator only supply these values.
 """
 
-from __future__ import annotations
-
 from attrs import evolve, field, frozen
 
 from trio_dynomite.membership.stored import decode_stored, is_beside_disks

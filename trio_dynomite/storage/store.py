@@ -27,7 +27,7 @@ These hold after every call, and `tests/conformance/test_contract.py` checks the
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from math import inf
-from typing import Any, ClassVar, TypeVar
+from typing import Any, ClassVar
 
 from attrs import Factory, define, field
 
@@ -84,7 +84,6 @@ from trio_dynomite.storage.start import Start
 from trio_dynomite.storage.usage import Usage
 from trio_dynomite.storage.watched import Recounting, Watched
 
-_T = TypeVar("_T")
 Question = bytes | list[bytes]
 """A key, or several keys with a joint digest."""
 OUTDATED = -1
@@ -529,7 +528,7 @@ class Store(Listing):
         self.set(slot, key, new, before)
         return True
 
-    def _quietly(self, merge: Callable[..., _T], *arguments: object) -> _T:
+    def _quietly[T](self, merge: Callable[..., T], *arguments: object) -> T:
         """Merge without `on_new`: the node that has run the command reports a new key."""
         on_new, self.on_new = self.on_new, None
         try:

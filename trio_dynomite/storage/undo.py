@@ -33,7 +33,7 @@ class Undo:
     """Events and messages in order, and whether each is published even after a rollback."""
     _effects: int = field(init=False)
     _listeners: tuple[Any, Any, Any] = field(init=False)
-    _outer: "Undo | None" = field(init=False)
+    _outer: Undo | None = field(init=False)
     _first_held: int = 0
     """Where its own events begin: it shares the list with the undo around it."""
 

@@ -4,8 +4,6 @@ A write is an effect (`data/effect.py`). It is merged here as on every other rep
 expired record is reset first, to the timestamp after its newest, so the result is the same on all nodes.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Iterable, Iterator, Sequence
 from math import inf, isfinite, isnan, nextafter

@@ -1,7 +1,5 @@
 """A client of a simulated cluster for one request."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from attrs import define, field

@@ -4,8 +4,6 @@ It supports all features of a session: pipelines, WATCH and MULTI, blocking comm
 UNBLOCK. It asserts that every request gets exactly one reply.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Sequence
 from math import inf

@@ -5,8 +5,6 @@ score) in order, a list a tuple, a stream a tuple of (id, fields), a document it
 key is None.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any

@@ -4,8 +4,6 @@ Records are stored at the end of each turn. The seed decides how a crash damages
 may be truncated, and deleted files may reappear. A power failure also cuts them back to their last sync.
 """
 
-from __future__ import annotations
-
 import io
 import random
 from collections.abc import Callable, Iterable, Iterator

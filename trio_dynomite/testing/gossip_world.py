@@ -5,8 +5,6 @@ a run can be repeated exactly. Datagrams are delayed, may be lost, and arrive in
 node receives the datagrams that its socket buffered.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterable
 

@@ -1,7 +1,5 @@
 """Check that each index of a node equals one that is built anew from the node's records."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import suppress
 from typing import Any

@@ -4,8 +4,6 @@ Each message names the module that states the rule. What only clients can see, s
 to the checkers of stories and storms.
 """
 
-from __future__ import annotations
-
 import msgspec
 from attrs import define, field
 

@@ -9,8 +9,6 @@ these ports until it ends. Nodes stop when this process ends for any reason: the
 open.
 """
 
-from __future__ import annotations
-
 import os
 import random
 import select

@@ -1,7 +1,5 @@
 """The machine of a simulated node: its storage, and what that keeps at a stop, a crash and a restore."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Collection, Iterator
 from contextlib import contextmanager

@@ -5,8 +5,6 @@ and delivered when the cut heals, unless the connection was closed. All random c
 generator, so that a run can be repeated exactly.
 """
 
-from __future__ import annotations
-
 import heapq
 import random
 from collections import deque

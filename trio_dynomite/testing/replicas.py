@@ -1,7 +1,5 @@
 """Compare the replicas of a simulated cluster from outside, so that no read repairs them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from copy import deepcopy
 
@@ -43,7 +41,8 @@ def differences(nodes: Nodes) -> Iterator[str]:
 
 def remember(node: SimNode, keys: list[bytes]) -> Callable[[], None]:
     """Return what takes a node's records of these keys back to their present state."""
-    store, replica, effects = node.coordinator.store, node.coordinator.replica, Flat()
+    store, replica = node.coordinator.store, node.coordinator.replica
+    effects: Flat = []
 
     def stored() -> list[bytes]:
         return [key for key in keys if key in store.records[store.slot_of(key)]]

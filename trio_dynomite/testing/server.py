@@ -5,8 +5,6 @@ require one. Its requests are wrapped in Redis commands, so that the real `Room`
 own. The policy is always noeviction.
 """
 
-from __future__ import annotations
-
 import random
 import sys
 from collections.abc import Callable, Mapping

@@ -1,7 +1,5 @@
 """The admin port of a simulated node: its real endpoints, on a Trio clock that follows virtual time."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Mapping
 from functools import partial
 from typing import Any

@@ -1,7 +1,5 @@
 """A client of a `SimCluster`: commands and replies as text, over one connection."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Sequence
 from typing import Any

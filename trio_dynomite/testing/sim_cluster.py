@@ -12,8 +12,6 @@ The first letter of a node's name is its rack. The racks `x`, `y` and `z` are in
 names, with spaces between them. All times are virtual seconds, and a seed repeats a run exactly.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from itertools import product

@@ -1,7 +1,5 @@
 """A simulated node: it drives the `RawNode` of a real one in virtual time."""
 
-from __future__ import annotations
-
 import random
 from collections import deque
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """A simulated proxy: a simulated node that gets its settings from a node that it reaches."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from attrs import define, field

@@ -4,8 +4,6 @@ Only the surroundings of a coordinator are simulated: the wall clock (with skew 
 the task that connects to peers. All random choices come from one seed.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Iterable
 

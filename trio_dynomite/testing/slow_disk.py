@@ -7,8 +7,6 @@ The node's own code decides when to sync. The disk only notes how long RocksDB's
 it, and a power failure cuts them back.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import tempfile

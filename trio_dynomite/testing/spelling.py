@@ -1,7 +1,5 @@
 """Refuse names that no node ever says. A test that expects their absence could never fail."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import cache
 from importlib.resources import files

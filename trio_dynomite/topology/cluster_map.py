@@ -5,12 +5,10 @@ moves when a later epoch replaces it. `planner.py` computes shares. `changes.py`
 make the next epoch, and `coordinator/moves/` agrees on it and carries it out.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from itertools import zip_longest
 from operator import attrgetter
-from typing import Annotated, TypeVar
+from typing import Annotated
 
 import msgspec
 from attrs import evolve, frozen
@@ -27,7 +25,6 @@ WEIGHT_MAX = 1000
 Place = tuple[str, str]
 """A datacenter and a rack."""
 Tokens = tuple[Annotated[int, msgspec.Meta(ge=0, lt=1 << 32)], ...]
-T = TypeVar("T")
 
 
 class Share(msgspec.Struct, array_like=True, frozen=True):
@@ -188,7 +185,7 @@ def with_owner(nodes: Sequence[Node]) -> list[Node]:
     return [evolve(nodes[0], tokens=(SLOT_COUNT - 1,)), *nodes[1:]]
 
 
-def _in_turn(lists: Iterable[list[T]]) -> list[T]:
+def _in_turn[T](lists: Iterable[list[T]]) -> list[T]:
     return [item for items in zip_longest(*lists) for item in items if item is not None]
 
 

@@ -21,7 +21,7 @@ class Rack:
     owners: tuple[str, ...]
 
     @classmethod
-    def of(cls, rack: str, tokens_by_node: Mapping[str, Sequence[int]]) -> "Rack":
+    def of(cls, rack: str, tokens_by_node: Mapping[str, Sequence[int]]) -> Rack:
         """Make the rack named `rack` of these nodes. Raises ValueError if two of its tokens are equal."""
         pairs = sorted((token, name) for name, tokens in tokens_by_node.items() for token in tokens)
         for (token, name), (following, other) in pairwise(pairs):
@@ -58,7 +58,7 @@ class DatacenterRing:
         return tuple(stretch.last for stretch in self.stretches)
 
     @classmethod
-    def of(cls, racks: Sequence[Rack], ring_size: int, *, spread: bool = True) -> "DatacenterRing":
+    def of(cls, racks: Sequence[Rack], ring_size: int, *, spread: bool = True) -> DatacenterRing:
         """Make the ring of these racks, sorted by name. Without `spread`, the first rack has all
         primaries."""
         ends = sorted({token for rack in racks for token in rack.tokens} | {ring_size - 1})

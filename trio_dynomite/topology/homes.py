@@ -3,8 +3,6 @@
 `coordinator/homes/` routes requests by them, and carries out their changes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator
 
 import msgspec

@@ -87,7 +87,7 @@ class Ring:
         generation: int = 0,
         *,
         spread: bool | None = True,
-    ) -> "Ring":
+    ) -> Ring:
         """Make the ring of these nodes, in any order; without `spread`, one rack has all primaries.
 
         If it is None, they are spread once any rack has several owners. Until then, all keys have one primary

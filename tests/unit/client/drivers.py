@@ -1,7 +1,5 @@
 """The same test on each driver: asynchronous programs that run on Trio, on asyncio, and on threads."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from contextlib import asynccontextmanager

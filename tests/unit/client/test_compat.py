@@ -1,7 +1,5 @@
 """The client as a `redis.Redis`: commands, pipelines, subscriptions and locks, while nodes die."""
 
-from __future__ import annotations
-
 import gc
 import os
 import pickle

@@ -1,7 +1,5 @@
 """The client's core over simulated nodes in virtual time: nodes that die, hang, lose answers and lie."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from math import inf
 from random import Random

@@ -1,7 +1,5 @@
 """What a client does beside commands, on every driver, against the nodes of a fake cluster."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Iterator

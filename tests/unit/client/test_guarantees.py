@@ -1,7 +1,5 @@
 """No refusal is ignored, no state outlives its connection, and features hold on every path."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import gc

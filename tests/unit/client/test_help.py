@@ -1,7 +1,5 @@
 """What `help` and `inspect` show of the client: public names, ordinary methods, and true examples."""
 
-from __future__ import annotations
-
 import ast
 import doctest
 import inspect

@@ -1,7 +1,5 @@
 """redis-py's everyday methods: the same names and arguments, and the same results."""
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Iterator
 from datetime import timedelta

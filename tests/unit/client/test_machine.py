@@ -2,8 +2,6 @@
 interrupted, cancelled and forked. Threads make each run different. TIMES_EXAMPLES is the number of its
 seeds."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import os
@@ -196,7 +194,7 @@ class Machine:
         number, began = self.rng.randrange(1, 10**12), self.clock()
         try:
             await (fate or self.undisturbed)(kind(number))
-        except (TimeLimit, OutcomeUnknown):
+        except TimeLimit, OutcomeUnknown:
             outcome = NOT_DONE if must_not_run else UNKNOWN
         except ClientError as error:
             # A node may refuse a read of a pipeline whose write has run.

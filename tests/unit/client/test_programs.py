@@ -1,7 +1,5 @@
 """Random programs give the same results with redis-py and with `compat`. TIMES_EXAMPLES=20 runs more."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from random import Random
 from typing import Any

@@ -1,7 +1,5 @@
 """Where keys are sent: slots, Dyno's own rings, token maps, racks."""
 
-from __future__ import annotations
-
 import json
 from random import Random
 

@@ -1,7 +1,5 @@
 """Settings: those that type checkers know are those that work, and a wrong one is refused at once."""
 
-from __future__ import annotations
-
 import inspect
 import re
 from pathlib import Path

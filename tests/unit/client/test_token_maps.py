@@ -1,7 +1,5 @@
 """Clients that learn of their nodes from a token map over HTTP."""
 
-from __future__ import annotations
-
 import json
 import threading
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """What the tests of peers share: two real coordinators and their connections, delivered when told."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from random import Random
 from typing import Any

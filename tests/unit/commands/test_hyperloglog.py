@@ -29,7 +29,7 @@ def test_hyperloglog_registers_survive_packing_and_unpacking(ranks: bytes) -> No
 
 @given(ALL, ALL)
 def test_hyperloglog_merge_takes_the_maximum_of_each_register(left: bytes, right: bytes) -> None:
-    assert merge(left, right) == bytes(map(max, left, right))
+    assert merge(left, right) == bytes(map(max, left, right, strict=True))
 
 
 @given(

@@ -59,7 +59,7 @@ def wire(path: str) -> Iterator[Renaming]:
 
 
 @pytest.fixture
-def node(wire: Renaming) -> Iterator["Node"]:
+def node(wire: Renaming) -> Iterator[Node]:
     yield Node(wire)
     learn([])
 

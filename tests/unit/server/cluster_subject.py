@@ -18,7 +18,7 @@ from trio_dynomite.testing.simulation import Simulation
 class ClusterClient:
     """A client of one node: calling it sends a command and gives the decoded reply."""
 
-    cluster: "Cluster"
+    cluster: Cluster
     name: str
     connection: Connection
     wire: Wire

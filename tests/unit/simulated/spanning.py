@@ -20,7 +20,7 @@ Command = str | list[str]
 class Client:
     """A connection. In commands, `$a`, `$b` and `$c` are keys of different primaries."""
 
-    cluster: "Cluster"
+    cluster: Cluster
     connection: Connection
     pushed: list[Any]
 

@@ -220,7 +220,7 @@ class Counting:
         self.asked.append(key)
         return self.database.get(key)
 
-    def iter(self, options: Any) -> "Counting":
+    def iter(self, options: Any) -> Counting:
         return Counting(self.database.iter(options), self.asked)
 
     def value(self) -> Any:

@@ -1,7 +1,5 @@
 """Run `trio-dynomite proxy` in the foreground."""
 
-from __future__ import annotations
-
 import os
 import sys
 from argparse import Namespace

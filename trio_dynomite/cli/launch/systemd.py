@@ -1,7 +1,5 @@
 """Notify systemd of a node's state: sd_notify(3), datagrams to the socket in NOTIFY_SOCKET."""
 
-from __future__ import annotations
-
 import os
 import socket
 import time

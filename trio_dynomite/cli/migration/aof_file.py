@@ -5,8 +5,6 @@ snapshot. Keys that no command names are copied from the snapshot. For the other
 in memory.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Sequence
 from mmap import mmap

@@ -4,8 +4,6 @@ The backups are merged as replicas are, one slot at a time. So the newest versio
 a key that one of them knows to be deleted is not.
 """
 
-from __future__ import annotations
-
 import os
 from bisect import bisect_right
 from collections import defaultdict

@@ -5,8 +5,6 @@ change that is late can find its key or a field expired, although it existed whe
 `Deadlines` knows when that may be.
 """
 
-from __future__ import annotations
-
 from math import inf
 
 from attrs import define, field

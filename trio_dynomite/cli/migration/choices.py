@@ -1,7 +1,5 @@
 """The user's choice of a side for the keys that a comparison cannot decide. No I/O."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable
 from enum import Enum, auto

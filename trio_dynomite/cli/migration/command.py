@@ -1,7 +1,5 @@
 """Run `trio-dynomite import`: from its arguments to the exit code."""
 
-from __future__ import annotations
-
 import json
 import signal
 import sqlite3

@@ -1,13 +1,11 @@
 """Check a copy: count the keys, and compare the values of a random sample."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from random import Random
-from typing import Any, TypeAlias
+from typing import Any
 
 import trio
 from attrs import define, field
@@ -20,11 +18,11 @@ from trio_dynomite.commands.dump.payloads import unsealed
 from trio_dynomite.commands.dump.values import Loaded
 from trio_dynomite.errors import CommandError
 
-Digest: TypeAlias = tuple[bytes, int]
+type Digest = tuple[bytes, int]
 """A hash of a key's value, independent of its encoding, and its expiry time."""
-Chosen: TypeAlias = tuple[int, bytes, Digest]
+type Chosen = tuple[int, bytes, Digest]
 """A database, a key and its digest at the source."""
-Read: TypeAlias = Callable[[int, Sequence[bytes]], Awaitable[list[Entry]]]
+type Read = Callable[[int, Sequence[bytes]], Awaitable[list[Entry]]]
 """Reads keys of a database from the source again."""
 _DEADLINES_MS = 1000
 """The tolerance for expiry times: servers before Redis 7 only return the time to live."""

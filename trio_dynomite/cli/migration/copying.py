@@ -1,7 +1,5 @@
 """Copy the data: read, write, count, and compare."""
 
-from __future__ import annotations
-
 import time
 from collections import Counter, defaultdict
 from collections.abc import AsyncIterator, Iterable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """A draft of `cluster.toml`: settings with their origin, and source lines without a counterpart."""
 
-from __future__ import annotations
-
 import json
 from textwrap import wrap
 from typing import Any

@@ -4,8 +4,6 @@ Dynomite has one file for each node, which lists the others as seeds. A `cluster
 seeds become nodes. Settings that the file does not contain for them are taken from its own node.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Mapping
 from typing import Any
@@ -138,7 +136,7 @@ class _Conversion:
             value = self.pool.pop(key)
             try:
                 put(value, line)
-            except (TypeError, ValueError):
+            except TypeError, ValueError:
                 raise self._refused(key) from None
 
     def _ring(self) -> None:

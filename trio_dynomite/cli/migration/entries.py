@@ -2,7 +2,7 @@
 
 from contextlib import suppress
 from functools import lru_cache
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from attrs import field, frozen
 
@@ -77,7 +77,7 @@ class Unreadable:
     reason: str
 
 
-Item: TypeAlias = Entry | Library | Index | Unreadable
+type Item = Entry | Library | Index | Unreadable
 
 
 def field_expiries(entry: Entry) -> list[int]:
@@ -119,7 +119,7 @@ def _forms(name: str, payload: bytes) -> Forms:
         stored = data_type.check(given)
         comparable = data_type.comparable(stored)
         differs = given != stored and data_type.comparable(given) != comparable
-    except (TypeError, ValueError, LookupError, OverflowError):
+    except TypeError, ValueError, LookupError, OverflowError:
         raise CommandError(BAD_FORMAT) from None
     return Forms((name, stored), (name, comparable), differs)
 

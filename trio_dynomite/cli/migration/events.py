@@ -4,8 +4,6 @@ The server's settings are never changed. If it hides them, a key that exists onl
 which events it sends.
 """
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Callable
 from contextlib import aclosing

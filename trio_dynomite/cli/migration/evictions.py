@@ -1,7 +1,5 @@
 """Count the keys that a cluster evicts during a copy. It accepts every write, so no reply shows the loss."""
 
-from __future__ import annotations
-
 from contextlib import aclosing, suppress
 
 import trio

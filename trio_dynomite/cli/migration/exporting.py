@@ -1,7 +1,5 @@
 """Run `trio-dynomite export`: from its arguments to the exit code."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

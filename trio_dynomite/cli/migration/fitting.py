@@ -4,8 +4,6 @@ A node's memory is counted by the node's own code (`weighing.py`). What a storag
 not ours to count. These sizes are lower bounds, so that nothing is refused that would fit.
 """
 
-from __future__ import annotations
-
 import zlib
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping

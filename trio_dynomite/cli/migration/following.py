@@ -10,8 +10,6 @@ The primaries of a Redis Cluster send their changes in no common order. If two o
 of its changes is sent any more: each causes a copy from the primary that has the key now.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import AsyncIterator, Iterator, Sequence
 from contextlib import suppress

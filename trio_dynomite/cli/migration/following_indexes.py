@@ -4,10 +4,7 @@ Its commands would not do: the modules replicate them in forms of their own, dro
 other shards on a separate channel.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
-from typing import TypeAlias
 
 import trio
 from attrs import define, field
@@ -23,7 +20,7 @@ _POLL_S, _POLL_SHARE = 1.0, 0.05
 """The shortest pause between two comparisons, and the most of the time that they may take."""
 _ANSWER_S = 10.0
 _STAYS = "The source may have lost writes, and lacks the index {}. It stays in the cluster"
-_Indexes: TypeAlias = dict[tuple[int, bytes], Index]
+type _Indexes = dict[tuple[int, bytes], Index]
 
 
 @define(eq=False)

@@ -51,7 +51,7 @@ def creating_words(info: Any) -> Words:
         schema = [word for one in facts[b"attributes"] for word in _field(one, is_on_json=is_on_json)]
         options = [*_scope(definition), *_text_options(facts)]
         return [b"FT.CREATE", facts[b"index_name"], *options, b"SCHEMA", *schema]
-    except (AttributeError, LookupError, TypeError, ValueError):
+    except AttributeError, LookupError, TypeError, ValueError:
         raise MigrationError("its FT.INFO has a form that the importer does not know") from None
 
 

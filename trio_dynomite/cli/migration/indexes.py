@@ -1,7 +1,5 @@
 """Read the definitions of search indexes, and create them. The cluster builds each from its own keys."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -3,12 +3,10 @@
 A node executes one command at a time, and limits the length of an argument, so RESTORE cannot carry them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from heapq import merge
 from itertools import groupby
-from typing import Any, TypeVar
+from typing import Any
 
 from attrs import frozen
 
@@ -29,7 +27,6 @@ _WORDS, _BYTES = 4 * _ELEMENTS, 1 << 20
 """The most in one batch of commands. A single element may be larger."""
 REPEATED = ("ERR The ID specified in XADD is equal or smaller", "BUSYGROUP")
 """The errors of commands that have run before."""
-_T = TypeVar("_T")
 
 
 class TooLongError(Exception):
@@ -92,11 +89,11 @@ def _length(word: object) -> int:
     return len(word) if isinstance(word, bytes) else 0
 
 
-def _divided(
-    things: Iterable[_T], words_of: Callable[[_T], Iterable[object]], most: int, count: Callable[[_T], int]
-) -> Iterator[list[_T]]:
+def _divided[T](
+    things: Iterable[T], words_of: Callable[[T], Iterable[object]], most: int, count: Callable[[T], int]
+) -> Iterator[list[T]]:
     """Divide things into groups whose counts add up to `most`, and whose words to `_BYTES`."""
-    group: list[_T] = []
+    group: list[T] = []
     counted = length = 0
     for thing in things:
         more, longer = count(thing), sum(map(_length, words_of(thing)))
@@ -117,7 +114,7 @@ def _trimmed(key: bytes, batches: Iterable[list[Words]]) -> Iterator[list[Words]
         length += sum([len(words) - 2 for words in batch])
 
 
-def _parts(elements: Iterable[_T]) -> Iterator[list[_T]]:
+def _parts[T](elements: Iterable[T]) -> Iterator[list[T]]:
     """The elements of each command."""
     return _divided(elements, lambda one: one if isinstance(one, tuple) else (one,), _ELEMENTS, lambda _: 1)
 

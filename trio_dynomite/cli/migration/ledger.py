@@ -4,8 +4,6 @@ The values are in a temporary file. Keys that commands have changed lately are i
 node executes these commands.
 """
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import closing, suppress

@@ -1,7 +1,5 @@
 """Run `import --follow`: copy all keys, then every change until a stop, and all keys again after a gap."""
 
-from __future__ import annotations
-
 from argparse import Namespace
 from collections.abc import Callable, Collection
 from contextlib import closing

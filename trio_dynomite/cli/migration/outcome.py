@@ -1,7 +1,5 @@
 """The progress and the result of a copy, as data and as text."""
 
-from __future__ import annotations
-
 import sys
 import time
 from collections.abc import Callable, Mapping
@@ -130,7 +128,7 @@ class FollowStatus:
 
 def as_data(outcome: Outcome | FollowStatus) -> dict[str, Any]:
     """The result for `--json`."""
-    data = asdict(outcome) | {"is_complete": outcome.is_complete}
+    data: dict[str, Any] = asdict(outcome) | {"is_complete": outcome.is_complete}
     if evicted := data.pop("evicted"):
         data["refused"] += 1
         data["refusals"].append(asdict(ReportedKey(0, _EVICTIONS, _evicted(evicted))))

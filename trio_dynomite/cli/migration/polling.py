@@ -1,7 +1,5 @@
 """Find the streams whose groups have read or acknowledged entries, since that causes no key-space event."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from itertools import groupby
 

@@ -5,8 +5,6 @@ confirms an offset: WAIT does not count it, and FAILOVER does not choose it. And
 Sentinels and clients pass over. What remains can be seen in INFO, and is mended or reported.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from attrs import define

@@ -4,8 +4,6 @@ With it, a later `import --follow` knows which keys the source has changed since
 cluster's applications have left them.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import sqlite3

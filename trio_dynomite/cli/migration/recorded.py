@@ -96,7 +96,7 @@ def with_fixed_expiry(words: Words, now_ms: int) -> tuple[Words, int | None, boo
         return words, None, False
     try:
         time_ms = int(words[at]) * _UNITS_MS[unit] + (now_ms if unit in _RELATIVE else 0)
-    except (IndexError, ValueError):
+    except IndexError, ValueError:
         return words, None, False
     fixed[at] = b"%d" % time_ms
     return fixed, time_ms, unit in _RELATIVE

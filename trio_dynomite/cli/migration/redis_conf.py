@@ -1,14 +1,11 @@
 """Convert a `redis.conf` to a `cluster.toml` with one node, to which others can be added. No I/O."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from itertools import takewhile
 from pathlib import PurePath
 from shlex import join
-from typing import TypeVar
 
 from attrs import define, evolve, field
 
@@ -39,8 +36,6 @@ from trio_dynomite.server.answers.config.kept import (
     size,
 )
 from trio_dynomite.server.answers.config.safety import PROMISES, QUORUMS, SECOND_NAMES, SYNCS
-
-T = TypeVar("T")
 
 _SIMPLE: Mapping[str, tuple[str, Callable[[str], object]]] = {
     **{parameter.name: (setting, parameter.written) for setting, parameter in PARAMETERS.items()},
@@ -111,11 +106,11 @@ def _about_sentinel(source: str, lines: Sequence[Line]) -> str:
     )
 
 
-def _read(line: Line, read: Callable[[str], T]) -> T:
+def _read[T](line: Line, read: Callable[[str], T]) -> T:
     """Return what `read` makes of the value of a line."""
     try:
         return read(line.value)
-    except (KeyError, ValueError):
+    except KeyError, ValueError:
         raise line.refused("has a value that Redis refuses") from None
 
 

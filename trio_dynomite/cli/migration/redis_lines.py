@@ -3,8 +3,6 @@
 A file of users by itself, and the output of `CONFIG GET *`, give the same kind of lines.
 """
 
-from __future__ import annotations
-
 import glob
 import os
 import re
@@ -87,7 +85,7 @@ def _words(place: str, text: str, *, has_quotes: bool) -> list[str]:
         )
     try:
         words = split_arguments(bytes_of(text)) if has_quotes else bytes_of(text).split()
-    except (ProtocolError, ValueError):
+    except ProtocolError, ValueError:
         raise MigrationError(f"{place}: unbalanced quotes") from None
     return [word.decode(errors="surrogateescape") for word in words]
 
@@ -198,7 +196,7 @@ class Configuration:
             if self._files > _FILES_MAX:
                 raise MigrationError(f"{line.place}: more than {_FILES_MAX} files are included")
             texts = [(path, text_of(path)) for path in paths]
-        except (OSError, ValueError):
+        except OSError, ValueError:
             self.unread.append(line)
             return
         for path, text in texts:

@@ -1,7 +1,5 @@
 """Convert the passwords, users and disabled commands of a `redis.conf`. No I/O."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from urllib.parse import quote
 

@@ -4,8 +4,6 @@ Applications that use the cluster already add elements of their own. There, the 
 that no worker has got, and that job would be lost.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 from typing import Any

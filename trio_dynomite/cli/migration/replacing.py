@@ -11,8 +11,6 @@ it, the cluster has not, and the source cannot have gone back. Every other key t
 keeps the cluster's value and is named, until the user chooses a side (`choices.py`).
 """
 
-from __future__ import annotations
-
 import enum
 import hashlib
 from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence

@@ -4,8 +4,6 @@ Meanwhile the clock stands still, before all expiry times. Keys are only deleted
 that wrote the log recorded expirations as deletions.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from random import Random
 

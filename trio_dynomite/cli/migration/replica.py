@@ -4,8 +4,6 @@ The data goes to temporary files first, since a server keeps in memory what a re
 must not rely on this replica in any way: see `presence.py`.
 """
 
-from __future__ import annotations
-
 import tempfile
 from bisect import bisect_left
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Follow a source as a replica of each of its primaries: copy their snapshots, then apply their commands."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
@@ -170,7 +168,7 @@ class Replication:
             for follower in self._followers:
                 await self._until_gap(follower.replica, partial(ask, follower))
                 self._raise_gap()
-            while not all(map(Follower.has_reached, self._followers, ends)):
+            while not all(map(Follower.has_reached, self._followers, ends, strict=True)):
                 self._raise_gap()
                 await trio.sleep(_LOOK_S)
         except MigrationError:

@@ -5,8 +5,6 @@ and takes the same backup. That key also keeps the cluster from making backups. 
 since the cluster stays whole.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -4,8 +4,6 @@ All keys are then compared with their last copies (`replacing.py`). Here are the
 keys that the source no longer has.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 
 from trio_dynomite.cli.migration.choices import HOW_TO_CHOOSE

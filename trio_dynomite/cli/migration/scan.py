@@ -4,8 +4,6 @@ A scan needs only read access. Keys that exist throughout it are copied. Keys th
 copied or not.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Sequence
 from contextlib import suppress
 from typing import Any

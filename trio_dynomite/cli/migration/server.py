@@ -1,7 +1,5 @@
 """A connection to a running Redis or Valkey of any version, with its version and its contents."""
 
-from __future__ import annotations
-
 import os
 import re
 import ssl
@@ -228,7 +226,7 @@ class Server:
         data = b"".join([hiredis.pack_command(tuple(words)) for words in requests])  # type: ignore[arg-type]
         try:
             await self._stream.send_all(data)
-        except (trio.BrokenResourceError, trio.ClosedResourceError):
+        except trio.BrokenResourceError, trio.ClosedResourceError:
             raise self._lost("the connection broke") from None
 
     async def receive(self) -> bytes:

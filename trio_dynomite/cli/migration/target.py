@@ -4,8 +4,6 @@ Writes replace the whole key, so they are idempotent. Therefore they are repeate
 as a crashed node or a lost reply. Permanent errors are recorded.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import aclosing, asynccontextmanager
 from typing import Any

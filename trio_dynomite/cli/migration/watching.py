@@ -4,8 +4,6 @@ Some changes cause no event, and events are lost while the connection is broken.
 (`polling.py`), and all keys are compared with the ledger again after a gap, after a flush, and at the end.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Sequence
 from itertools import groupby
 from math import inf

@@ -1,7 +1,5 @@
 """Weigh keys as a node does for `maxmemory`: with its store and its count. No I/O."""
 
-from __future__ import annotations
-
 from random import Random
 
 from trio_dynomite.cli.migration.entries import Entry

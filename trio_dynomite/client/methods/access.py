@@ -1,16 +1,14 @@
 """The methods for users and their permissions."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from trio_dynomite.client.arguments import natural, password_rules, rules
 from trio_dynomite.client.commands import COMMANDS
 from trio_dynomite.client.converters import denials, ok, text, texts, user_facts
-from trio_dynomite.client.spec import Keys, S, Sender, Value, Words, command_method
+from trio_dynomite.client.spec import Keys, Sender, Value, Words, command_method
 
 
-class AccessMethods(Sender[S]):
+class AccessMethods[S: (str, bytes)](Sender[S]):
     """Commands on users and their permissions."""
 
     @command_method

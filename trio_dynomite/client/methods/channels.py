@@ -1,13 +1,11 @@
 """The methods for publishing. `subscribe` of a client receives the messages."""
 
-from __future__ import annotations
-
 from trio_dynomite.client.commands import COMMANDS
 from trio_dynomite.client.converters import counted
-from trio_dynomite.client.spec import Key, S, Sender, Value, command_method
+from trio_dynomite.client.spec import Key, Sender, Value, command_method
 
 
-class ChannelMethods(Sender[S]):
+class ChannelMethods[S: (str, bytes)](Sender[S]):
     """Commands on channels."""
 
     @command_method

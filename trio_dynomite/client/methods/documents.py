@@ -1,7 +1,5 @@
 """The methods for JSON documents, which `json()` of a client returns."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable
 from typing import Any

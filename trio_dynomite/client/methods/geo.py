@@ -1,13 +1,11 @@
 """The methods for places on the earth, which a sorted set keeps as an index."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from trio_dynomite.client.arguments import among, area, distance_unit, needs, one_of, triples
 from trio_dynomite.client.commands import COMMANDS
 from trio_dynomite.client.converters import found_places, number, positions, texts
-from trio_dynomite.client.spec import Key, S, Sender, Value, Words, command_method
+from trio_dynomite.client.spec import Key, Sender, Value, Words, command_method
 
 
 def _choice(sort: str | None, count: int | None, is_any: bool) -> Words:
@@ -36,7 +34,7 @@ def _stores(store: Key | None, store_dist: Key | None) -> Words:
     return [] if store_dist is None else [b"STOREDIST", store_dist]
 
 
-class GeoMethods(Sender[S]):
+class GeoMethods[S: (str, bytes)](Sender[S]):
     """Commands on places on the earth."""
 
     @command_method

@@ -1,7 +1,5 @@
 """The methods for hashes, and the expiry of their fields."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from trio_dynomite.client.arguments import (
@@ -21,7 +19,7 @@ from trio_dynomite.client.arguments import (
 )
 from trio_dynomite.client.commands import COMMANDS
 from trio_dynomite.client.converters import flag, ok, scanned, scanned_pairs, unnested
-from trio_dynomite.client.spec import Key, Keys, Pairs, S, Seconds, Sender, Value, When, Words, command_method
+from trio_dynomite.client.spec import Key, Keys, Pairs, Seconds, Sender, Value, When, Words, command_method
 
 
 def _which(fields: tuple[Key, ...], nx: bool, xx: bool, gt: bool, lt: bool) -> Words:
@@ -29,7 +27,7 @@ def _which(fields: tuple[Key, ...], nx: bool, xx: bool, gt: bool, lt: bool) -> W
     return [*(conditions(nx, xx, gt, lt) if nx or xx or gt or lt else ()), b"FIELDS", len(fields), *fields]
 
 
-class HashMethods(Sender[S]):
+class HashMethods[S: (str, bytes)](Sender[S]):
     """Commands on hashes."""
 
     @command_method

@@ -1,7 +1,5 @@
 """The methods for keys of any type, and their expiry."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from trio_dynomite.client.arguments import (
@@ -17,7 +15,7 @@ from trio_dynomite.client.arguments import (
 )
 from trio_dynomite.client.commands import COMMANDS
 from trio_dynomite.client.converters import flag, grouped, ok, raw, scanned
-from trio_dynomite.client.spec import Key, Keys, S, Seconds, Sender, When, Words, command_method
+from trio_dynomite.client.spec import Key, Keys, Seconds, Sender, When, Words, command_method
 
 
 def _sorting(by: Any, start: int | None, num: int | None, get: Any, desc: bool, alpha: bool) -> Words:
@@ -31,7 +29,7 @@ def _sorting(by: Any, start: int | None, num: int | None, get: Any, desc: bool, 
     return words
 
 
-class KeyMethods(Sender[S]):
+class KeyMethods[S: (str, bytes)](Sender[S]):
     """Commands on keys of any type."""
 
     @command_method

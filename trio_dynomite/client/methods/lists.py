@@ -1,16 +1,14 @@
 """The methods for lists."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from trio_dynomite.client.arguments import flat, forever
 from trio_dynomite.client.commands import COMMANDS
 from trio_dynomite.client.converters import ok, pair
-from trio_dynomite.client.spec import Key, Keys, S, Sender, Value, Words, command_method
+from trio_dynomite.client.spec import Key, Keys, Sender, Value, Words, command_method
 
 
-class ListMethods(Sender[S]):
+class ListMethods[S: (str, bytes)](Sender[S]):
     """Commands on lists."""
 
     @command_method

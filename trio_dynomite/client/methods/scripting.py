@@ -1,16 +1,14 @@
 """The methods for Lua scripts and functions."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from trio_dynomite.client.arguments import among
 from trio_dynomite.client.commands import COMMANDS
 from trio_dynomite.client.converters import flags, flattened, ok, raw, text
-from trio_dynomite.client.spec import S, Sender, Value, Words, command_method
+from trio_dynomite.client.spec import Sender, Value, Words, command_method
 
 
-class ScriptMethods(Sender[S]):
+class ScriptMethods[S: (str, bytes)](Sender[S]):
     """Commands on Lua scripts and functions."""
 
     @command_method

@@ -1,7 +1,5 @@
 """The methods for a search index, which `ft()` of a client returns."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from functools import partial
 from types import SimpleNamespace

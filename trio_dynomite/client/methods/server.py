@@ -1,7 +1,5 @@
 """The methods for servers and their connections. Where a command concerns one node, any node may get it."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from trio_dynomite.client.arguments import client_type, filters, ids_of, natural, some, yes_or_no
@@ -23,10 +21,10 @@ from trio_dynomite.client.converters import (
     text_fact,
     texts,
 )
-from trio_dynomite.client.spec import Key, S, Sender, Value, Words, command_method
+from trio_dynomite.client.spec import Key, Sender, Value, Words, command_method
 
 
-class ServerMethods(Sender[S]):
+class ServerMethods[S: (str, bytes)](Sender[S]):
     """Commands on servers and their connections."""
 
     @command_method

@@ -1,16 +1,14 @@
 """The methods for sets and HyperLogLogs."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from trio_dynomite.client.arguments import flat, scan_filter
 from trio_dynomite.client.commands import COMMANDS
 from trio_dynomite.client.converters import flag, ok, scanned
-from trio_dynomite.client.spec import Key, Keys, S, Sender, Value, Words, command_method
+from trio_dynomite.client.spec import Key, Keys, Sender, Value, Words, command_method
 
 
-class SetMethods(Sender[S]):
+class SetMethods[S: (str, bytes)](Sender[S]):
     """Commands on sets and HyperLogLogs."""
 
     @command_method
@@ -112,7 +110,7 @@ class SetMethods(Sender[S]):
     def sintercard(self, numkeys: int, keys: Keys, limit: int = 0) -> int:
         """How many members all `numkeys` sets have. Counting stops at `limit`, unless that is 0."""
         command = COMMANDS["sintercard"]
-        words = (b"SINTERCARD", numkeys, *flat(keys), b"LIMIT", limit)
+        words: Words = [b"SINTERCARD", numkeys, *flat(keys), b"LIMIT", limit]
         return self._run(command, words, command.key_of(words), None)
 
     @command_method

@@ -1,7 +1,5 @@
 """The methods for sorted sets."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from typing import Any
 
@@ -29,10 +27,10 @@ from trio_dynomite.client.converters import (
     scored,
     triple,
 )
-from trio_dynomite.client.spec import Bound, Cast, Key, Keys, S, Scores, Sender, Value, Words, command_method
+from trio_dynomite.client.spec import Bound, Cast, Key, Keys, Scores, Sender, Value, Words, command_method
 
 
-class SortedSetMethods(Sender[S]):
+class SortedSetMethods[S: (str, bytes)](Sender[S]):
     """Commands on sorted sets."""
 
     @command_method
@@ -355,7 +353,7 @@ class SortedSetMethods(Sender[S]):
             count: Take at most this many.
         """
         command = COMMANDS["zmpop"]
-        words = (b"ZMPOP", num_keys, *flat(keys), end_of(min, max), b"COUNT", count)
+        words: Words = [b"ZMPOP", num_keys, *flat(keys), end_of(min, max), b"COUNT", count]
         return self._run(command, words, command.key_of(words), popped_from)
 
     @command_method
@@ -378,7 +376,7 @@ class SortedSetMethods(Sender[S]):
     ) -> list[Any] | None:
         """As `zmpop`, but wait up to `timeout` seconds for a member; 0 for no limit."""
         command = COMMANDS["bzmpop"]
-        words = (b"BZMPOP", timeout, numkeys, *flat(keys), end_of(min, max), b"COUNT", count)
+        words: Words = [b"BZMPOP", timeout, numkeys, *flat(keys), end_of(min, max), b"COUNT", count]
         return self._run(command, words, command.key_of(words), popped_from)
 
     @command_method
@@ -418,7 +416,7 @@ class SortedSetMethods(Sender[S]):
     def zintercard(self, numkeys: int, keys: Keys, limit: int = 0) -> int:
         """How many members all `numkeys` sorted sets have. Counting stops at `limit`, unless that is 0."""
         command = COMMANDS["zintercard"]
-        words = (b"ZINTERCARD", numkeys, *flat(keys), b"LIMIT", limit)
+        words: Words = [b"ZINTERCARD", numkeys, *flat(keys), b"LIMIT", limit]
         return self._run(command, words, command.key_of(words), None)
 
     @command_method

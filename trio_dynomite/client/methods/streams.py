@@ -1,7 +1,5 @@
 """The methods for streams and their consumer groups."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from trio_dynomite.client.arguments import flat, natural, pairs, policy, read_limits, some, trim
@@ -19,10 +17,10 @@ from trio_dynomite.client.converters import (
     stream_facts,
     streams_read,
 )
-from trio_dynomite.client.spec import Id, Key, Keys, Pairs, S, Sender, Streams, Words, command_method
+from trio_dynomite.client.spec import Id, Key, Keys, Pairs, Sender, Streams, Words, command_method
 
 
-class StreamMethods(Sender[S]):
+class StreamMethods[S: (str, bytes)](Sender[S]):
     """Commands on streams and their consumer groups."""
 
     @command_method

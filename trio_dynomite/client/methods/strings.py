@@ -1,7 +1,5 @@
 """The methods for strings, counters and bits."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from trio_dynomite.client.arguments import (
@@ -23,13 +21,13 @@ from trio_dynomite.client.arguments import (
 from trio_dynomite.client.bit_field import BitField
 from trio_dynomite.client.commands import COMMANDS, lookup
 from trio_dynomite.client.converters import flag, flattened, ok
-from trio_dynomite.client.spec import Key, Keys, Pairs, S, Seconds, Sender, Value, When, Words, command_method
+from trio_dynomite.client.spec import Key, Keys, Pairs, Seconds, Sender, Value, When, Words, command_method
 
 _INCREX = lookup(["INCREX"])
 """Only other servers have it, so `COMMANDS` does not."""
 
 
-class StringMethods(Sender[S]):
+class StringMethods[S: (str, bytes)](Sender[S]):
     """Commands on strings."""
 
     @command_method

@@ -10,8 +10,6 @@ A running cluster keeps both, so a node takes them from its stored state, or els
    its keys stay there when a second one joins.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Any
 

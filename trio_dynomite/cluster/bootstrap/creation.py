@@ -10,8 +10,6 @@ A timeout or a refused connection does not show that a node has no data. So:
 Data of earlier versions, or of a renamed cluster, may have no founders. Its nodes then become these.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import Any

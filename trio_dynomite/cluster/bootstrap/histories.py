@@ -3,8 +3,6 @@
 A history travels with the identity (`cluster/identity.py`). `recovery/runs.py` compares them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from attrs import define

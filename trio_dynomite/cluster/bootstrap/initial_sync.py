@@ -3,8 +3,6 @@
 `recovery/syncs.py` does the copying. This module decides when it is over, so that no range is MISSING.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 

@@ -5,8 +5,6 @@ than before does not end that: its former one may only be unmounted. No disk is 
 keeps no data, or if its settings or a restored backup explain what it has lost.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from math import inf
 

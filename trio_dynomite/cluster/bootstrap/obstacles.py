@@ -6,8 +6,6 @@
    that may have one (`losses.py`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from attrs import define

@@ -9,8 +9,6 @@ Its disk is new or has gone back in time, so it may lack writes that it has ackn
    `cluster.id` show. If most replicas were restored, or the only one, any member may have their later writes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 
 from attrs import define

@@ -4,8 +4,6 @@ It is one value in `Store.metadata`, because all of it describes the same data. 
 fields. The members are stored apart, since they can outlive the data (`map/stored.py`).
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

@@ -5,8 +5,6 @@ version, its ids (`bootstrap/recognition.py`), its certificate, and whether it c
 (`map/admission.py`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

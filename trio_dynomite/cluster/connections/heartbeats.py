@@ -1,7 +1,5 @@
 """Heartbeats: each has a node's report, with its state, ring, clock and view of the primaries."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from math import inf
 

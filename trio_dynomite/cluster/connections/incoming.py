@@ -1,7 +1,5 @@
 """A connection that another node has opened: read its frames, and give each to the part that handles it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import Any

@@ -1,7 +1,5 @@
 """A connection that this node opens: what follows when its link opens, hears a heartbeat, or ends."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from math import inf

@@ -10,8 +10,6 @@
 5. Proxies have no links to each other. A node **relays** their calls.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from math import inf
 from typing import Any

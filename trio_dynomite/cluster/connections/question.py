@@ -1,7 +1,5 @@
 """Ask a seed for the members: one connection, one frame each way. No sockets, no clock."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from attrs import define, field

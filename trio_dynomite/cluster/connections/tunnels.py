@@ -17,8 +17,6 @@ The link is the same as any other, so requests, replication, locks and messages 
    (`Peer.is_returning`).
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from functools import partial

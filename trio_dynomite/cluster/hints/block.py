@@ -10,7 +10,7 @@ a full disk, or whose bytes have changed, ends the segment: nothing behind it is
 """
 
 from struct import Struct
-from typing import Annotated, TypeAlias
+from typing import Annotated
 from zlib import crc32
 
 import msgspec
@@ -23,9 +23,9 @@ Place = tuple[int, int, int]
 _CHECKSUM, _LENGTH = Struct(">I"), Struct(">I")
 _HEAD = _CHECKSUM.size + _LENGTH.size
 _encode = msgspec.msgpack.Encoder().encode
-_Number: TypeAlias = Annotated[int, msgspec.Meta(ge=0, lt=1 << 62)]
-_Clock: TypeAlias = Annotated[int, msgspec.Meta(ge=0)]
-_Flush: TypeAlias = tuple[_Number, _Number, _Number, _Clock]
+type _Number = Annotated[int, msgspec.Meta(ge=0, lt=1 << 62)]
+type _Clock = Annotated[int, msgspec.Meta(ge=0)]
+type _Flush = tuple[_Number, _Number, _Number, _Clock]
 _decode = msgspec.msgpack.Decoder(tuple[_Number, _Number, list[bytes], list[_Flush], _Number]).decode
 
 
@@ -46,7 +46,7 @@ class Block:
         """The number after the last key."""
         return self.first + len(self.keys)
 
-    def parts(self, size: int) -> list["Block"]:
+    def parts(self, size: int) -> list[Block]:
         """Split it into blocks of at most `size` keys."""
         return [
             Block(

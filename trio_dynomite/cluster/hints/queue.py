@@ -46,7 +46,7 @@ class HintBudget:
     """Whether a key has a collection that should not be sent whole."""
     on_patch: Callable[[bytes, int, Flat], None] = lambda key, clock, payload: None
     """Called with each patch that a replica misses."""
-    touched: list["HintQueue"] = field(factory=list)
+    touched: list[HintQueue] = field(factory=list)
     """Queues with changes for their logs."""
 
 

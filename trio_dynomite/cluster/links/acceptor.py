@@ -1,7 +1,5 @@
 """The answering end of a peer's connection, after its HELLO: what this node sends back on it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any
 

@@ -4,11 +4,9 @@ The listener of a call returns the answer; a late listener gets an `answer` func
 travel in RUN frames, so they keep their order with each other. If the connection ends, the answer is LOST.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
-from typing import TYPE_CHECKING, Any, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Protocol
 
 from attrs import define, field, frozen
 
@@ -23,7 +21,6 @@ if TYPE_CHECKING:
 
 
 Reply = Callable[[Any], None]
-C = TypeVar("C", bound=NodeCall)
 
 
 class Respond(Protocol):
@@ -72,11 +69,13 @@ class Broadcasts:
     _unsent: dict[Peer, list[tuple[NodeCall, Reply, bool]]] = field(factory=dict)
     """The calls that wait for a link."""
 
-    def listen(self, form: type[C], listener: Callable[[C], Any]) -> None:
+    def listen[C: NodeCall](self, form: type[C], listener: Callable[[C], Any]) -> None:
         """Answer the calls of this class with what `listener` returns."""
         self._listeners[form] = lambda acceptor, call, answer: answer(listener(call))
 
-    def listen_late(self, form: type[C], listener: Callable[[Acceptor, C, Respond], None]) -> None:
+    def listen_late[C: NodeCall](
+        self, form: type[C], listener: Callable[[Acceptor, C, Respond], None]
+    ) -> None:
         """Pass the calls of this class to `listener`, with their connection and the function that answers."""
         self._listeners[form] = listener
 

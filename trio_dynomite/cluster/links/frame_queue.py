@@ -6,8 +6,6 @@ frames wait behind it, so the order stays. Only heartbeats pass, if the wait is 
 large collection that is decoded or read.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from functools import partial

@@ -8,8 +8,6 @@ Of a large hash, set or sorted set, only the missed elements are fetched. The st
 nothing, and need not wait (`Gaps.advance`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 

@@ -6,8 +6,6 @@ oldest unacknowledged batch is always acknowledged first. When the link ends, ev
 in the same turn: requests fail, effects become hints.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Sequence
 from functools import partial

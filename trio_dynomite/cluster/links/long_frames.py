@@ -7,12 +7,10 @@ in RocksDB.
 Meanwhile, anti-entropy skips its turn. Writes at `DC_ONE` are merged even if their connection ends.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Generator
 from functools import partial
 from itertools import islice
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from attrs import define
 from msgspec import Raw
@@ -33,8 +31,7 @@ from trio_dynomite.storage.native_bodies import NativeBodies
 if TYPE_CHECKING:
     from trio_dynomite.storage.store import Store
 
-T = TypeVar("T")
-Steps = Generator[None, None, T]
+type Steps[T] = Generator[None, None, T]
 
 LONG = 10_000
 """Values in the array of a large collection."""

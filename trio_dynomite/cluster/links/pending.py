@@ -4,12 +4,10 @@ A new one replaces the oldest from the address that has the most. So a program t
 its own connections, and a node or client at another address still gets in.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 from itertools import takewhile
-from typing import Generic, Protocol, TypeVar
+from typing import Protocol
 
 from attrs import define, field
 
@@ -22,11 +20,8 @@ class Arrival(Protocol):
         """Its address, without the port."""
 
 
-T = TypeVar("T", bound=Arrival)
-
-
 @define(eq=False)
-class PendingConnections(Generic[T]):
+class PendingConnections[T: Arrival]:
     """Such connections, the oldest first."""
 
     _since_s: dict[T, float] = field(factory=dict)

@@ -9,8 +9,6 @@
 The numbers are new for each connection, so what was recorded on one proves nothing on the next.
 """
 
-from __future__ import annotations
-
 import hmac
 from contextlib import suppress
 

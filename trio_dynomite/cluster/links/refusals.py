@@ -5,8 +5,6 @@ address, and for `ADDRESSES_MAX` of them. No more than `REASONS_MAX` are logged,
 side. The next line says how many were left out.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """The rules for authenticating peers: the secret, TLS, and a certificate for the name that they claim."""
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Collection, Sequence
 
@@ -74,7 +72,7 @@ def _names_in(certificate: bytes) -> tuple[str, ...]:
 
     try:
         extensions = x509.load_der_x509_certificate(certificate).extensions
-    except (ValueError, x509.DuplicateExtension, x509.UnsupportedGeneralNameType):
+    except ValueError, x509.DuplicateExtension, x509.UnsupportedGeneralNameType:
         return ()  # OpenSSL accepted it, but its names cannot be read
     try:
         uses = extensions.get_extension_for_class(x509.ExtendedKeyUsage).value

@@ -5,8 +5,6 @@ as a peer may be silent. One too many takes the place of another (`pending.py`):
 it is connected.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Protocol
 
 from attrs import define, field

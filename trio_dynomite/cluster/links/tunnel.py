@@ -1,7 +1,5 @@
 """One end of a connection whose bytes travel in the frames of another (`connections/tunnels.py`)."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from attrs import define, field

@@ -9,8 +9,6 @@
 5. It renews no lease. After a long turn, a primary acts only when its replicas have answered a new ping.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from math import inf
 

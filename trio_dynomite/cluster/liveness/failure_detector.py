@@ -13,8 +13,6 @@
 The task that connects to the peer (`network/supervisor.py`) reports failures, and is cancelled by `on_down`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 

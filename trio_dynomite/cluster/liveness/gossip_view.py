@@ -15,8 +15,6 @@ peer at about the same time, whether it sleeps or not:
 3. A rumour alone makes no peer down: it has `FRESH` of `down_after_s` to answer this node's own call.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
 

@@ -5,8 +5,6 @@ node that is cut off or paused stops before any peer declares it down. It acts a
 it has given up its links to them.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from attrs import define

@@ -13,10 +13,8 @@ clocks differ; and now and then at random. A node that runs a long script accept
 by datagram.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from attrs import define, field
 
@@ -63,11 +61,8 @@ class Contact:
             self.wake(self)
 
 
-P = TypeVar("P", bound=Contact)
-
-
 @define(eq=False)
-class Neighbours(Generic[P]):
+class Neighbours[P: Contact]:
     """The peers that one node needs."""
 
     me: str

@@ -1,7 +1,5 @@
 """This node's own state, as it reports it to its peers."""
 
-from __future__ import annotations
-
 from attrs import define, field
 
 from trio_dynomite.cluster.replica_state import Fitness, RangeState, ReplicaState, fitness_of

@@ -4,8 +4,6 @@ Each job has its own part. Anybody may read a field, but only the methods of its
 the changes and questions that concern several parts.
 """
 
-from __future__ import annotations
-
 from math import inf
 
 from attrs import define, field

@@ -4,8 +4,6 @@ A new primary must write later timestamps than the one that it replaces. So time
 that is furthest ahead, and a node whose clock is wrong does not serve.
 """
 
-from __future__ import annotations
-
 from itertools import islice
 from typing import TYPE_CHECKING
 

@@ -8,8 +8,6 @@
 6. A member that refuses this node as unknown runs, although no link to it opens.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING
 

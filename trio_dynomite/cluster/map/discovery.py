@@ -8,8 +8,6 @@
    member is found or forgotten, because the file may be the outdated one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable
 from math import inf
 from typing import TYPE_CHECKING

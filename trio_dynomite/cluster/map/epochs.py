@@ -10,8 +10,6 @@ another one, and it can change without a move. So:
 Code outside this folder treats all epochs alike, and asks here where that is not enough.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from attrs import define

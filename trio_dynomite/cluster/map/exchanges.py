@@ -10,8 +10,6 @@ peers immediately.
    forgotten.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from functools import partial
 from math import inf

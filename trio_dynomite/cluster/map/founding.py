@@ -13,8 +13,6 @@ A file cannot say whether its node begins a cluster or joins one. So:
 Only entries of the table change here. The callers store and send them.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from attrs import define, evolve

@@ -1,7 +1,5 @@
 """The ring of a node's last run, and why its file may not fit it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 

@@ -1,7 +1,5 @@
 """Assembles the parts of the map. Each uses only those above it in `Members`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 

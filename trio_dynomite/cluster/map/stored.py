@@ -5,8 +5,6 @@
 3. A node without a disk stores its members if others keep data, so that it knows of its loss.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from attrs import define, evolve

@@ -9,8 +9,6 @@
 The table neither stores nor sends anything.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """The collector raises horizons, and removes the tombstones below them in steps. `horizon.py` says which."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterable
 from itertools import groupby

@@ -4,8 +4,6 @@ It is stored with the data. So a node notices ranges that it lacks after the rin
 another node's backup, or after it was stopped while it copied. These are MISSING (`replica_state.py`).
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any

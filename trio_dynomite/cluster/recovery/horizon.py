@@ -18,8 +18,6 @@ this node no longer owns. Once it has a horizon, `Store.merge` ignores older rec
 `Replica.record_of` sends such keys as deleted. Both get their exceptions from here.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from itertools import islice
 from typing import Any

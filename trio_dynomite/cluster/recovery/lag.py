@@ -9,8 +9,6 @@ others have gone on without it, or have stopped. That peer may share no range wi
 requests to a primary that has no majority yet.
 """
 
-from __future__ import annotations
-
 from math import inf
 from typing import TYPE_CHECKING
 

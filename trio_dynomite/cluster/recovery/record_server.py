@@ -1,7 +1,5 @@
 """Answer a peer's questions about this node's records: for digests, for single keys, and for a sync."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 

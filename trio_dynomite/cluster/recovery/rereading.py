@@ -1,7 +1,5 @@
 """Sync with some peers once more, to get everything that they had at a certain moment."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable
 from functools import partial
 from typing import TYPE_CHECKING

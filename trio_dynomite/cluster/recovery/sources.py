@@ -3,8 +3,6 @@
 These are only facts. `bootstrap/obstacles.py` concludes from them whether a range must wait.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from attrs import define, field

@@ -5,8 +5,6 @@ merged. It is used for the initial sync of a node, by a new primary, and between
 disconnected. It can be repeated at any time.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from itertools import takewhile

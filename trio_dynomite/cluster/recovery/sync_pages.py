@@ -11,8 +11,6 @@ Digests leave out GC horizons that are not partial. So a node that starts or get
 equal slots. Without them, it would take a deleted key from another replica's backup for one that it missed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import compress, count, starmap
 from operator import ne
@@ -173,7 +171,7 @@ class SyncPage:
         ours = self.store.slot_digests(asked.slots, is_mixed=asked.is_mixed)
         if ours == asked.digests:  # as in most pages, and ten times as quick
             return iter(())
-        return compress(count(), starmap(ne, zip(ours, asked.digests, strict=True)))
+        return compress(count(), map(ne, ours, asked.digests, strict=True))
 
     def _parts_for(self, at: int) -> int:
         """Like `parts_for`. A slot is also divided if its records would make a page too long.

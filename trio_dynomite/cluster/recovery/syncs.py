@@ -5,8 +5,6 @@ last page names the replica sets for which it accepts this node as primary. A ne
 answers (`coordinator/failover.py`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 
 from attrs import define, field

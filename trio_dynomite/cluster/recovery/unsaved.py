@@ -5,8 +5,6 @@ Otherwise, they would delete the only copy that survives a loss of power. A node
 disk or server has refused writes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from math import inf

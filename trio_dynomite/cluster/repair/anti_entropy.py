@@ -9,8 +9,6 @@ All digests are kept up to date (`storage/store.py`), so comparing two equal rep
 Source: Dynamo, 4.7.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from functools import partial
 from typing import TYPE_CHECKING, Any

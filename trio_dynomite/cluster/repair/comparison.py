@@ -5,8 +5,6 @@ for a moment. Steps are paced, so that repair takes only its share of the networ
 connection.
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial

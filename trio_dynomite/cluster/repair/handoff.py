@@ -8,8 +8,6 @@ tells that it has the range completely (`DataRing.held`), so that a new owner th
 waits.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 from itertools import islice
 from typing import TYPE_CHECKING

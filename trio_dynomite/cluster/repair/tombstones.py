@@ -18,8 +18,6 @@ With `maxmemory`, there are early rounds as well (`coordinator/limits/garbage.py
 Source: ScyllaDB's `tombstone_gc = repair`, and what Riak's `kv679` tests found.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING

@@ -30,7 +30,7 @@ class CommitQueue(Protocol):
     """Has a batch until it is committed. Both functions take the queue first."""
 
     @property
-    def committed(self) -> Callable[[Any, "Batch"], None]:
+    def committed(self) -> Callable[[Any, Batch], None]:
         """Called when a majority has a batch with quorum writes."""
 
     @property
@@ -111,7 +111,7 @@ class Batch(Struct, eq=False):
         """Whether a request waits for acknowledgements, or may begin to wait for a majority."""
         return bool(self.waiting or (self.acks < self.majority and self.outstanding))
 
-    def uncounted(self) -> "Batch":
+    def uncounted(self) -> Batch:
         """Return a copy for a replica whose acknowledgement must not count."""
         return Batch(self.effects, origin=self.origin, is_counted=False)
 

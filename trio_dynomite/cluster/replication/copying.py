@@ -7,8 +7,6 @@ This only saves bytes, so no wait may last. A peer can hold its answer until a w
 may need the gap which waits here.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING
 

@@ -6,8 +6,6 @@ peers together. Hints for peers that stay down too long expire. A peer that miss
 is compared by anti-entropy first.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING
 

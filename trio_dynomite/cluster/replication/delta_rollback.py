@@ -9,8 +9,6 @@ A catch-up (`deltas.py`) adds what the peer has. A rollback also removes what on
 Nothing changes before `finish`, so that all keys of a transaction are rolled back in one turn.
 """
 
-from __future__ import annotations
-
 from attrs import define, field
 
 from trio_dynomite.cluster.replication.deltas import CatchUp, takes_patches

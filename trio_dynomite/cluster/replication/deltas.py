@@ -17,8 +17,6 @@ something always asks: after a gap (`gaps.py`), or in a sync or repair (`pull.py
 node therefore only **offers** it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING
 

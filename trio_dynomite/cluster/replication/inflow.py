@@ -5,8 +5,6 @@
    merged either.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from functools import partial
 from typing import TYPE_CHECKING

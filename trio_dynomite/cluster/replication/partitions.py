@@ -1,7 +1,5 @@
 """Tell `conflicts.py` when a node was apart from a peer, and whether either may have written alone."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 

@@ -1,7 +1,5 @@
 """Pull: get what this node lacks of some records from a peer, for a sync or a repair (`deltas.py`)."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 
 from attrs import define, field

@@ -1,7 +1,5 @@
 """What a node does as a replica: merge effects and records from peers, and send them its own."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from types import MappingProxyType
 from typing import TYPE_CHECKING

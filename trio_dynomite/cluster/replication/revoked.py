@@ -1,7 +1,5 @@
 """The request ids that a node knows to be revoked (`coordinator/once/revocation.py`)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 _KEPT_S = 600.0

@@ -5,12 +5,10 @@
 pauses: large collections are read in pages. The memory that it needs is that of the largest key.
 """
 
-from __future__ import annotations
-
 import enum
 import struct
 from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
-from typing import Any, TypeAlias, TypeVar
+from typing import Any
 
 from attrs import define, field, frozen
 
@@ -43,8 +41,7 @@ _SIZES: Mapping[bytes, str] = {
     b"hash": "HLEN",
     b"stream": "XLEN",
 }
-_T = TypeVar("_T")
-Request: TypeAlias = Sequence[bytes | str | int]
+type Request = Sequence[bytes | str | int]
 
 
 class Format(enum.Enum):
@@ -67,7 +64,7 @@ class Ask:
     requests: Sequence[Request]
 
 
-Steps: TypeAlias = Generator[Ask | bytes, Any, _T]
+type Steps[T] = Generator[Ask | bytes, Any, T]
 
 
 @frozen
@@ -330,8 +327,8 @@ def _batches(weights: Mapping[bytes, int]) -> Iterator[list[bytes]]:
         yield batch
 
 
-def _paged(
-    elements: Sequence[_T], encode: Callable[[_T], bytes], before: bytes = b"", after: bytes = b""
+def _paged[T](
+    elements: Sequence[T], encode: Callable[[T], bytes], before: bytes = b"", after: bytes = b""
 ) -> Iterator[bytes]:
     """The number of elements, and then their bytes, a page at a time."""
     yield before + length_bytes(len(elements))

@@ -306,7 +306,7 @@ def _group_parts(name: bytes, group: Group) -> Iterator[bytes]:
     ids = list(group.pending)
     parts: list[Iterable[bytes]] = [
         [string_bytes(name), _id_lengths(group.last_id), length_bytes(entries_read), length_bytes(len(ids))],
-        map(_pending_bytes, ids, list(map(group.pending.__getitem__, ids))),
+        map(_pending_bytes, ids, list(map(group.pending.__getitem__, ids)), strict=True),
         [length_bytes(len(group.consumers))],
     ]
     for _, consumer in sorted(group.consumers.items()):

@@ -11,7 +11,7 @@ from functools import partial
 from itertools import chain
 from operator import itemgetter
 from types import MappingProxyType
-from typing import Any, TypeAlias
+from typing import Any
 
 from trio_dynomite.commands.dump import listpack
 from trio_dynomite.commands.dump.rdb import BAD_FORMAT, Reader, length_bytes, require, string_bytes
@@ -21,12 +21,12 @@ from trio_dynomite.commands.keyspace import PAGE, Hash, List, Pages, Scored, Set
 from trio_dynomite.commands.numeric import INT64_MAX, bounded_argument
 from trio_dynomite.commands.sorted_sets.scores import score_argument
 
-Loaded: TypeAlias = tuple[str, Any]
+type Loaded = tuple[str, Any]
 """A type as in TYPE, and: bytes; a list of bytes (list, set); of `Scored` (zset); of `Timed` (hash); a
 `StreamBody`."""
-Dumped: TypeAlias = tuple[int, Iterator[bytes]]
+type Dumped = tuple[int, Iterator[bytes]]
 """A type code, and the bytes of a value in pieces. Later writes do not change them."""
-Timed: TypeAlias = tuple[bytes, bytes, int]
+type Timed = tuple[bytes, bytes, int]
 """A field, its value, and when it expires, in Unix milliseconds; 0: never."""
 
 STRING, LIST, SET, HASH, ZSET_2, HASH_2, HASH_METADATA = 0, 1, 2, 4, 5, 22, 24

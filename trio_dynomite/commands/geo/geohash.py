@@ -62,7 +62,7 @@ class Cell:
             _edge(self.row + 1, size, LATITUDE_MAX),
         )
 
-    def beside(self, east: int, north: int) -> "Cell":
+    def beside(self, east: int, north: int) -> Cell:
         """Return the neighbour to the east (-1: to the west; 0: neither), and likewise to the north.
 
         The last column is next to the first, and the last row next to the first row.

@@ -42,7 +42,7 @@ class Every(enum.Enum):
 class Query:
     """A path in a filter."""
 
-    steps: "tuple[Step, ...]"
+    steps: tuple[Step, ...]
     is_from_root: bool
     is_static: bool = field(init=False)
     """Whether it has only names and indexes."""
@@ -75,7 +75,7 @@ class Exists:
 class Junction:
     """Conditions of which all must hold, or one."""
 
-    parts: "tuple[Condition, ...]"
+    parts: tuple[Condition, ...]
     needs_all: bool
 
 

@@ -8,13 +8,12 @@ so this reader has only what documents need. Its work is linear, whatever sizes 
 import struct
 from collections.abc import Callable, Iterator
 from math import isfinite
-from typing import Any, TypeVar
+from typing import Any
 
 from attrs import define
 
 from trio_dynomite.commands.json.text import DEPTH_MAX
 
-_T = TypeVar("_T")
 _NULL, _STRING, _FLOAT, _INTEGER, _BOOLEAN, _OBJECT, _ARRAY, _MEMBER = [1 << bit for bit in range(8)]
 """The types of encoding 0."""
 _POSITIVE, _NEGATIVE, _BYTES, _TEXT, _LIST, _MAP, _TAG, _SIMPLE = range(8)
@@ -62,7 +61,7 @@ def _name(fields: Iterator[Any]) -> str:
     return _next(fields, bytes).decode()
 
 
-def _next(fields: Iterator[Any], kind: type[_T]) -> _T:
+def _next[T](fields: Iterator[Any], kind: type[T]) -> T:
     found = next(fields, None)
     if not isinstance(found, kind):
         raise ValueError(found)

@@ -43,14 +43,14 @@ class Boundary:
 class Choice:
     """Matches one of several sequences."""
 
-    sequences: "list[list[Part]]"
+    sequences: list[list[Part]]
 
 
 @frozen
 class Repeat:
     """Matches a part `least` to `most` times. None is no limit."""
 
-    part: "Part"
+    part: Part
     least: int
     most: int | None
 

@@ -17,7 +17,7 @@ from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import array, bulk, integer
 
 _OVERFLOW = "ERR numeric overflow"
-_Operation = Callable[[Any, Any], Any]
+_Operation = Callable[[Any, Any], float]
 
 
 def numincrby(ks: Keyspace, args: list[bytes]) -> bytes:
@@ -42,7 +42,7 @@ def _power(base: float, exponent: float) -> float:
         return int(base**exponent)
     try:
         return math.pow(base, exponent)
-    except (OverflowError, ValueError):
+    except OverflowError, ValueError:
         return math.nan
 
 
@@ -68,7 +68,6 @@ def _calculate(ks: Keyspace, args: list[bytes], operation: _Operation, event: st
 
 def _result(operation: _Operation, left: Any, right: Any) -> float:
     """Calculate with integers if both are signed ones of 64 bits, and otherwise with floats."""
-    result: float
     if type(left) is int and type(right) is int and left <= INT64_MAX and right <= INT64_MAX:
         result = operation(left, right)
         if not INT64_MIN <= result <= INT64_MAX:

@@ -54,7 +54,7 @@ def library_name(source: bytes) -> tuple[bytes, bytes]:
     line, newline, code = source.partition(b"\n")
     try:
         engine, *options = split_arguments(line) if newline else []
-    except (ProtocolError, ValueError):
+    except ProtocolError, ValueError:
         raise CommandError("ERR Invalid library metadata") from None
     name = _name_in(options)
     if not is_name(name):

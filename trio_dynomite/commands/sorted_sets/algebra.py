@@ -42,7 +42,7 @@ class _PlainSet:
 class _Counted:
     """A source whose scores do not matter."""
 
-    source: "Source"
+    source: Source
 
     def __len__(self) -> int:
         return len(self.source)

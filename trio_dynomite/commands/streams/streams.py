@@ -49,7 +49,7 @@ def entry_reply(entry_id: int, fields: Iterable[bytes]) -> bytes:
 def entries_reply(body: StreamBody, ids: Iterable[int]) -> bytes:
     """Encode the entries with these ids, all of which exist."""
     ids = list(ids)
-    return array(list(map(entry_reply, ids, map(body.entries.get, ids))))
+    return array(list(map(entry_reply, ids, map(body.entries.get, ids), strict=True)))
 
 
 def xadd(ks: Keyspace, args: list[bytes]) -> bytes:

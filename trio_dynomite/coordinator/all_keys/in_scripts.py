@@ -6,8 +6,6 @@ On the transaction coordinator, DBSIZE and RANDOMKEY cost as much as `KEYS *`. A
 while clients keep adding the keys that it finds and uses.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from trio_dynomite.commands.patterns import compile_glob, pattern_argument

@@ -5,8 +5,6 @@ several turns. Its client's next commands wait meanwhile: what follows a flush m
 follows DBSIZE must not be counted.
 """
 
-from __future__ import annotations
-
 import re
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterable, Iterator

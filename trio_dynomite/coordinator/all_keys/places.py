@@ -4,8 +4,6 @@ It is the same on all replicas, and a cursor is a **place** in it. So any node c
 get a shorter form of the cursor (`keyspace_commands.py`).
 """
 
-from typing import TypeAlias
-
 from trio_dynomite.storage.contract import SLOTS, hash_of
 from trio_dynomite.topology.partitioner import Partitioner
 
@@ -16,7 +14,7 @@ FINE_BITS = 18
 _RING_SHIFT = 18
 """Bits of a 32-bit ring position below the slot."""
 
-Placed: TypeAlias = tuple[int, bytes]
+type Placed = tuple[int, bytes]
 """A place, and a name at it."""
 
 

@@ -1,7 +1,5 @@
 """One step of SCAN, at a replica. A small slot is sorted for each step, and a huge one has `windows.py`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 

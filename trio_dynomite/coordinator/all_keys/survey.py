@@ -4,8 +4,6 @@ FLUSHDB deletes the keys one by one, some in each turn (`Emptying`), if other da
 flush timestamp (`storage/store.py`) would also delete writes to those that have not arrived here yet.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator

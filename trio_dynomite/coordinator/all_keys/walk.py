@@ -5,8 +5,6 @@ may answer reads surveys the stretch (`survey.py`). Flushes, and lists at the qu
 primary. Commands that need every stretch divide them among several walks, which run at the same time.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from itertools import chain
 from math import inf

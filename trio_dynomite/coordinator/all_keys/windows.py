@@ -5,8 +5,6 @@ one pass over the slot's names, in steps, and keeps an eighth of them. It also g
 later, because a scan that began after it may use it, too.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import islice
 from typing import TYPE_CHECKING

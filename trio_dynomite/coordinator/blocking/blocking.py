@@ -12,8 +12,6 @@ which it was requested; the other node then queues again. Calls use the connecti
 While that is down, other commands are called, and when it is back, so are those that were passed over.
 """
 
-from __future__ import annotations
-
 import heapq
 from collections.abc import Callable, Container
 from functools import partial

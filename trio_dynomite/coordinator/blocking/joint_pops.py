@@ -8,8 +8,6 @@ The locks send only excerpts, so a long queue costs no more than a short one. No
 whole, so beside them the parts take by themselves. Such a primary also does if it is asked only to look.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from math import inf
 from typing import TYPE_CHECKING

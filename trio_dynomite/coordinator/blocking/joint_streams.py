@@ -4,8 +4,6 @@ Its parts wait at their primaries, but only to say when to read. All streams are
 so is the meaning of each `$`. Otherwise, it could return the entries of half a transaction.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 

@@ -5,8 +5,6 @@ of its source with an internal command that takes nothing, and is tried at the t
 is called. Its place stays reserved meanwhile.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 

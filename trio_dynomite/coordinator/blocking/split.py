@@ -1,7 +1,5 @@
 """Split a blocking command by the replica sets of its keys, and join the replies of streams."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from itertools import groupby

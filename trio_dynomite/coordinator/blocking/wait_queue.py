@@ -5,8 +5,6 @@ command runs immediately. Otherwise its node is notified, and the key is reserve
 node has run the command or has left. A command that finds nothing keeps its place.
 """
 
-from __future__ import annotations
-
 from bisect import insort
 from collections.abc import Callable
 

@@ -9,8 +9,6 @@ datacenter avoids this wait while all replicas are up and in sync: such a read i
 behind it, as in a transaction.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from math import inf

@@ -1,7 +1,5 @@
 """Quorum reads that the native core runs together. They compare one digest for each client."""
 
-from __future__ import annotations
-
 from collections.abc import Container, Sequence
 from typing import TYPE_CHECKING, Any
 

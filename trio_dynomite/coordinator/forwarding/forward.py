@@ -4,8 +4,6 @@ A write goes to the key's primary, a read to the nearest replica that may answer
 back undone, it is tried elsewhere until its deadline (`group.py`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from functools import partial
 from math import inf

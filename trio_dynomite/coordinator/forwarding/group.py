@@ -10,8 +10,6 @@ A group with a request id is `Unknown` only at its deadline. Until then, an outc
 (`once/`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from functools import partial
 from math import inf

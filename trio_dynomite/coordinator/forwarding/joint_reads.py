@@ -8,8 +8,6 @@ no first round: its records are not newer than that moment, and the comparison s
 So a node that has all keys usually needs only one round.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Container, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any

@@ -5,8 +5,6 @@ other replicas know. Requests wait in their lanes meanwhile, and are tried again
 until their deadline.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """Requests of one replica set that run together on this node, and who gets their replies."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, ClassVar, Protocol
 
@@ -39,7 +37,7 @@ def keys_here(router: Router, args: list[bytes], database: int = 0) -> list[byte
     try:
         spec = INTERNAL.get(args[0]) or lookup(args)
         names = [name_of(database, key) for key in spec.keys(args)] if database else spec.keys(args)
-    except (CommandError, IndexError):
+    except CommandError, IndexError:
         return []  # it is refused when it runs
     of_key = router.table.of_key
     return [name for name in names if (of_key(name).is_ready if spec.write else of_key(name).serves)]

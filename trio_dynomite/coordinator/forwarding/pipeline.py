@@ -4,8 +4,6 @@ The requests of a replica set run together here, or go to its primary as one gro
 and one answer. If a group comes back undone, or its connection ends, each of its requests goes on by itself.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Protocol
 

@@ -1,7 +1,5 @@
 """Serve the requests that peers forward to this node."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Any

@@ -1,7 +1,5 @@
 """A request that no node can serve now: whether it may wait, and what its error says."""
 
-from __future__ import annotations
-
 from trio_dynomite.cluster.bootstrap.initial_sync import InitialSync
 from trio_dynomite.cluster.replication.batch import nothing_done
 from trio_dynomite.commands.spec import CommandSpec

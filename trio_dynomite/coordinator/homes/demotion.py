@@ -4,8 +4,6 @@ Timestamps cannot decide, since the former home may have gone on writing. Nothin
 that restarts begins again, until the cluster map says that all nodes have finished.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from functools import partial
 from typing import TYPE_CHECKING

@@ -4,8 +4,6 @@ All of its state is in the cluster map. The first voter that is up asks all node
 (`steps.py`), and then proposes the epoch that ends the change.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from functools import partial
 from typing import TYPE_CHECKING, Any

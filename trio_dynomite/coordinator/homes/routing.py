@@ -1,7 +1,5 @@
 """Choose the datacenter in which a request runs, and refuse writes that have come to the wrong one."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable
 from typing import TYPE_CHECKING
 

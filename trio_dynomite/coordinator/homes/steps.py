@@ -1,7 +1,5 @@
 """A node's part in a change of homes: it takes each step when a voter asks, and answers when it is done."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING

@@ -8,8 +8,6 @@ A node that is busy with long work says so (`cluster/liveness/busy.py`). A reque
 its primary, a replica or the holder of a lock. So it has the request timeout after the last of them.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from heapq import heappop, heappush
 from math import exp, inf

@@ -18,8 +18,6 @@ Primaries must know which keys are read on other nodes. Once a second, each node
 has read (`RemoteReads`). This is advice and may be lost.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any
 

@@ -10,8 +10,6 @@ If only memory is short (`Health.shortage`), that of a server or that for indexe
 memory still run, above all deletes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 

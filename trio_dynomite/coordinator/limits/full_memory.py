@@ -6,8 +6,6 @@ one's writes, as a replica of Redis does. It returns when it is not near its lim
 would refuse the next write again.
 """
 
-from __future__ import annotations
-
 from math import inf
 from typing import TYPE_CHECKING
 

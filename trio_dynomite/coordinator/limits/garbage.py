@@ -22,8 +22,6 @@ from before the lock. It gets no partial one, which would delete the counts that
 begins meanwhile.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from functools import partial

@@ -7,8 +7,6 @@ many requests wait, new ones are refused before anything is done.
 One request or group uses at most half of the bytes, however large it is, so that it leaves room for others.
 """
 
-from __future__ import annotations
-
 from attrs import define, field
 
 from trio_dynomite.coordinator.counters import Counters

@@ -4,8 +4,6 @@ A primary with more room, or with another engine, sees no reason to evict. So th
 and sends ordinary deletes, which every engine and version orders with the other writes and replicates.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING

@@ -4,8 +4,6 @@ A commit appends one element. So it is whole or absent wherever the list goes, w
 Effects are idempotent, and may stay here after they were merged.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING
 

@@ -12,8 +12,6 @@ A request such as DEL or LMOVE needs only an excerpt of each key (`data/excerpts
 needs more than is left of an excerpt, the key counts as not locked.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager, nullcontext
 from functools import cached_property, partial

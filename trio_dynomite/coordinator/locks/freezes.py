@@ -7,8 +7,6 @@ A node has one freeze at a time, and lets the writes run between two. A reader a
 coordinator first, and the primaries then. So no two readers wait for each other.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterable
 from functools import partial

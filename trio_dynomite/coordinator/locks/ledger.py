@@ -5,8 +5,6 @@ or another node may have been primary of the commit log, the ledger is dropped w
 begins with what the commit log has.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Container, Iterable, Mapping
 from functools import partial
 from math import inf

@@ -1,12 +1,10 @@
 """How transaction coordinator and participants reach each other, and how each writes to its replicas."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from functools import partial
 from itertools import groupby
 from operator import itemgetter
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
@@ -30,7 +28,6 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
     from trio_dynomite.coordinator.routing.table import RoutingTable
 
-C = TypeVar("C", bound=NodeCall)
 Effect = tuple[int, Flat]
 """The id of the node that made an effect, and its values."""
 Outcome = Callable[[bytes], None]
@@ -91,7 +88,7 @@ class Post:
     def __attrs_post_init__(self) -> None:
         self.commit_log = commit_log_of(self.roster.node.datacenter)
 
-    def listen(self, form: type[C], listener: Callable[[C, Reply], None]) -> None:
+    def listen[C: NodeCall](self, form: type[C], listener: Callable[[C, Reply], None]) -> None:
         """Pass the calls of this class to `listener`, also those of this node."""
         self._listeners[form] = listener
         self.roster.broadcasts.listen_late(form, lambda acceptor, call, answer: listener(call, answer))

@@ -5,8 +5,6 @@ it, and can be repeated. A lock holds the transaction coordinator's **fencing to
 of its calls and from one transaction coordinator to the next. So a call that comes late ends no newer lock.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 from functools import partial

@@ -8,8 +8,6 @@ Flushes recall the keys of their range, and SCAN and DBSIZE the changed ones. Ev
 alone, and so does expiry until they are locked again.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial

@@ -8,8 +8,6 @@ Stand-ins can lead to keys that the script never needs. So their number follows 
 trial: it multiplies while the guesses are right, and stays small otherwise.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict, deque
 from collections.abc import Callable
 

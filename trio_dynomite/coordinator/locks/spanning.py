@@ -20,8 +20,6 @@ After a change of the ring, a client's waiting requests run one by one, up to th
 transaction coordinator now. A node returns such a request undone if a peer has routed it by another ring.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from itertools import pairwise

@@ -8,8 +8,6 @@ All replicas get a whole list or stream twice if a transaction on locked keys ma
 failover, while the ring changes or a replica is away.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from attrs import define, field

@@ -13,8 +13,6 @@ that it is busy, which extends the deadlines here and on the clients' nodes. It 
 of a script come further and further, while a backlog advances, and while a participant is busy.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterable
 from functools import partial

@@ -13,8 +13,6 @@ own. The rules:
 5. With seeds, the file of a removed node asks for nothing: it is older than the removal.
 """
 
-from __future__ import annotations
-
 from functools import partial
 from typing import TYPE_CHECKING
 

@@ -4,8 +4,6 @@ Other members that are down count as no copies: they may be removed at the same 
 Nor do those whose storage has refused writes: they have these only in memory.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from attrs import define

@@ -8,8 +8,6 @@ former and present replicas like any new owner (`routing/joint_quorum.py`), and 
 A node with snapshots makes one before the switch, so that it has its slots if it is killed right after it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 

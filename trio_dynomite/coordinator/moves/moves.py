@@ -5,8 +5,6 @@ share asks for one, and learners copy. The voters ask the nodes for their progre
 (`topology/steps.py`). The first voter that is up does so often, and the others now and then.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING

@@ -4,8 +4,6 @@ A change that loses against another is applied to the new cluster map and propos
 that needs the planner also hands the ring to it, after all owners have confirmed that they have it.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Collection, Iterable
 from functools import partial

@@ -7,8 +7,6 @@ the next epoch. Voters store their votes with the members. Serving clients never
 Source: Lamport, "Paxos Made Simple".
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from functools import partial
 from typing import TYPE_CHECKING, Any

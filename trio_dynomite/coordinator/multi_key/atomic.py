@@ -6,8 +6,6 @@ is not used, a command that only reads the other keys runs on copies of them (`g
 refused. Also here: WATCH and transactions.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import TYPE_CHECKING
 

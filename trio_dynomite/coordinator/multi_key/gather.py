@@ -6,8 +6,6 @@ weights). At last the command runs in one step, with the fetched records in plac
 it reads from several primaries is each from its own moment.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from math import inf

@@ -5,8 +5,6 @@ fails with its error, and the other parts stay done (Dynomite §4.2). So at the 
 `locks/spanning.py` keeps writes whole, and has the parts of a read run by `read_atomically`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 

@@ -13,8 +13,6 @@ The primary's answer is still awaited:
   publishes them when it is acknowledged, so the client's next message would overtake them.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 import msgspec

@@ -1,7 +1,5 @@
 """Decide from the answers of its replicas what has become of a request whose id is revoked."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 
 from attrs import frozen

@@ -1,7 +1,5 @@
 """Outcome queries: revoke the ids of groups that got no replies, ask the replicas, and end the groups."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from attrs import define, field

@@ -1,7 +1,5 @@
 """Tell an outcome query which reply records this node has."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from attrs import define

@@ -6,8 +6,6 @@ nothing. A request may also still wait there. Before that node is primary again,
 majority, and each page names its revoked request ids.
 """
 
-from __future__ import annotations
-
 from attrs import define
 
 from trio_dynomite.cluster.links.acceptor import Acceptor

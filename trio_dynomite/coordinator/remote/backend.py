@@ -5,8 +5,6 @@ arrives for all of them at once. Later requests of a client wait for one on seve
 hash tag, and for a write of another node, which may have to go back undone.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, TypeGuard

@@ -8,8 +8,6 @@ last value. Keys that no replica has are remembered as absent.
 Source: mcrouter's warm-up route.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 from attrs import define, field

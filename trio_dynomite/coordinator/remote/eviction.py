@@ -12,8 +12,6 @@ Writers wait while the node is behind with its own part. The server does not see
 sampled key that was used since it was last sampled goes last, and the server and the primary are told.
 """
 
-from __future__ import annotations
-
 from functools import partial
 from math import ceil, inf
 from typing import TYPE_CHECKING

@@ -6,8 +6,6 @@ Afterwards each changed key is written like any other, with a new timestamp, and
 its record has the payload of DUMP.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 from attrs import define, evolve, field

@@ -5,8 +5,6 @@ afterwards, and read again if they have changed. Writes are in `module_writes.py
 to this node's own server. It is refused if it would write, since other nodes would not get that.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Any

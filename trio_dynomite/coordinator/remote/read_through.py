@@ -4,8 +4,6 @@ This is for commands whose replies are the same in both protocols, except for nu
 The key is not cached afterwards: clients and the server cache the keys that are read often.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 from attrs import define

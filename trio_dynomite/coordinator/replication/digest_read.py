@@ -11,8 +11,6 @@ writes. So if a large value differs within a datacenter, or is being built here,
 read to the primary.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any

@@ -4,8 +4,6 @@ This one lets all of them pass. That is enough for a plain cache: it has no reco
 rolled back. `uncommitted.py` has the gate of all other nodes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any
 

@@ -5,8 +5,6 @@ count says how much of that queue each replica has got. After that, it stays onl
 acknowledgements. One deadline serves all batches: that of the oldest.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterable
 from itertools import chain

@@ -8,8 +8,6 @@ since it gets every write that the primary has. Only if the primary fails may a 
 never arrives.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Any

@@ -14,8 +14,6 @@ Otherwise, the read compares digests. It always does with several datacenters, a
 storage server, which can lose keys unnoticed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from math import inf

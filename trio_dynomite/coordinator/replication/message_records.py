@@ -5,8 +5,6 @@ replica has kept its record. An answered write is on a majority, so a **search**
 the replicas that have not answered in full are too few to have made one with the primary.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from functools import partial
 from itertools import chain

@@ -8,8 +8,6 @@ At `DC_EACH_SAFE_QUORUM`, only the reply shows that other datacenters have a wri
 before the reply, in the order of their requests.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections import deque
 from collections.abc import Iterable, Iterator

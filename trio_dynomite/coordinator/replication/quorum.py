@@ -4,8 +4,6 @@ These are quorum reads and lists of keys, writes that changed nothing, and write
 `DC_EACH_SAFE_QUORUM`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from functools import partial
 from typing import TYPE_CHECKING

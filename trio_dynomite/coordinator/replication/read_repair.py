@@ -5,8 +5,6 @@ a quorum read does. A node that is busy, or has enough comparisons under way, le
 Source: Dynamo, 5.4; Cassandra's `dclocal_read_repair_chance`.
 """
 
-from __future__ import annotations
-
 from functools import partial
 from typing import TYPE_CHECKING
 

@@ -5,8 +5,6 @@ read an older value from the node that it is connected to. A node without a copy
 has the write, so it sends its reads to the primary for a moment.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from typing import TYPE_CHECKING

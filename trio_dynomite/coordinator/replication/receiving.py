@@ -4,8 +4,6 @@ A frame has a **view number**: that of the view in which this node has accepted 
 counts for a quorum only if no other primary can have acted since. That fences a replaced primary.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 

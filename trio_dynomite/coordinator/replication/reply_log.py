@@ -1,7 +1,5 @@
 """A node's reply records of each primary, itself included. They stay encoded until an outcome query."""
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections import deque
 from collections.abc import Container, Iterator

@@ -1,7 +1,5 @@
 """A rollback: what a node asks other replicas for, until it can replace its unresolved records."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 

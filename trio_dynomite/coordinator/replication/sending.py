@@ -6,8 +6,6 @@ that makes the replica count it. A batch with quorum writes goes to a majority f
 Learners get the effects of their slots after that (`moves/learning.py`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 

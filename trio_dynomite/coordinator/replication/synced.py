@@ -5,8 +5,6 @@ count never rests on a setting or on a timer. A replica set for which no primary
 does a node of 0.4.0. `wait.py` asks in rounds.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from functools import partial
 from math import inf

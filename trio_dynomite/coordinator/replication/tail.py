@@ -1,7 +1,5 @@
 """A uncommitted tail: writes that no majority is known to have. `tails.py` ends it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from operator import itemgetter
 from typing import TYPE_CHECKING, Any

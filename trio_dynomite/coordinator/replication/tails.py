@@ -47,8 +47,6 @@ A tail is merged key by key after all, if one of these comes before its decision
   and another replica has unresolved writes, too, or has lost its data.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable
 from functools import partial
 from typing import TYPE_CHECKING, Any

@@ -12,8 +12,6 @@ The parts are spans, so the clocks stay true when the ring changes.
 A replica syncs once more with a primary that begins to write.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any
 

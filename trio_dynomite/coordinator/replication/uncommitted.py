@@ -12,8 +12,6 @@ a crash.
 With one or two racks, no primary can reach a quorum without this node, and there are no quorum frames.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from itertools import zip_longest

@@ -6,8 +6,6 @@ frames: with the next tick, or as soon as somebody wants these records. If the p
 confirm them, they are unresolved here, too (`tails.py`), except for keys that were also written at `DC_ONE`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator
 from functools import partial
 from typing import TYPE_CHECKING, Any

@@ -1,7 +1,5 @@
 """Verdicts: what a replica answers about the tails of others (`tails.py`), and which offers it accepts."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 

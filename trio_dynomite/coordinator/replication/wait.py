@@ -5,8 +5,6 @@ timeout. The lowest number is the reply. A long wait asks in rounds, so that no 
 client that has left. WAITAOF has the same rounds, and counts disks (`synced.py`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Any

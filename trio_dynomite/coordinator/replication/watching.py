@@ -1,7 +1,5 @@
 """How a primary waits for its last writes in one round of WAIT (`wait.py`) or WAITAOF (`synced.py`)."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any
 

@@ -4,8 +4,6 @@ Blocking commands are called immediately after the write. Client-side caches are
 turn. The store lists written keys only while somebody needs them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 

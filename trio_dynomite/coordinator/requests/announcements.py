@@ -6,8 +6,6 @@ If one of them fails, it is refused (`skipping.py`). A pipeline that would wait 
 transaction (`pipelines.py`).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from functools import lru_cache

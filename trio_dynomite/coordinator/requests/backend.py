@@ -4,8 +4,6 @@ Each request goes to the backend first. The backend answers it, has `Forwarder.h
 are here, or dispatches it: then it is routed and run as if all records were in memory.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, ClassVar, Protocol
 
 from attrs import define

@@ -12,8 +12,6 @@ Its locks cost a write for each key, so a large read first tries again while its
 Source: the "double collect" in Afek and others, "Atomic Snapshots of Shared Memory", 1993.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING

@@ -5,8 +5,6 @@ changes: another node becomes primary, or the ring changes. Later requests then 
 have their replies. Requests that come back undone go before later ones.
 """
 
-from __future__ import annotations
-
 from bisect import insort
 from collections import deque
 from collections.abc import Callable

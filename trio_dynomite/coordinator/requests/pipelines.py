@@ -6,8 +6,6 @@ one connection would get a few dozen replies a second. A transaction keeps the o
 datacenter, it is worth its locks only if very many pushes or messages would wait.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from enum import Enum, auto
 from itertools import takewhile

@@ -7,8 +7,6 @@ coordinator may run, since its copies have only what has reached this datacenter
 such as SUNION that it runs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """A request: who asked, with which options, and who gets the reply."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from math import inf
 from operator import attrgetter

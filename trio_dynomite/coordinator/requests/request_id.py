@@ -1,7 +1,5 @@
 """A request id lets a forwarded request run once. `coordinator/once/` has the rules."""
 
-from __future__ import annotations
-
 from collections.abc import Container, Sequence
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """What the parts of the coordinator need of the dispatcher to submit a command, or a part of one."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Protocol
 
 from trio_dynomite.coordinator.requests.lanes import NO_LANES

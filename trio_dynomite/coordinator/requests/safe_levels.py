@@ -1,7 +1,5 @@
 """Bring writes that a local majority has to a stronger level, by comparing the replicas of their keys."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from trio_dynomite.coordinator.requests.internal_commands import COMPARE

@@ -14,8 +14,6 @@ changed remembers the previous ones. The rules:
 that decide about an unresolved write.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Container, Iterable, Mapping
 
 from attrs import define, field

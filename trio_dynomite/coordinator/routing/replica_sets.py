@@ -8,8 +8,6 @@ sync or a lease ends (`check_ready`). Requests just read it.
 `replication/sending.py`; the replica set only holds them, so that a write finds its batch without a lookup.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """The routing table: finds the replica set of a key, of a position or of effects."""
 
-from __future__ import annotations
-
 from binascii import crc_hqx
 from bisect import bisect_left
 from collections.abc import Callable, Iterable, Iterator, Mapping

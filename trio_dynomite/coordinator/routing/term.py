@@ -6,8 +6,6 @@ replica that accepts another primary changes its view number, and reports that w
 lease.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from attrs import define, field

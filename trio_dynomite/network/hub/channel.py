@@ -5,8 +5,6 @@ unsent, the channel stops reading. So a client that sends requests but does not 
 itself.
 """
 
-from __future__ import annotations
-
 import fcntl
 import socket
 import struct

@@ -1,7 +1,5 @@
 """Connecting to hosts by name, and waiting until a name resolves."""
 
-from __future__ import annotations
-
 import os
 import socket
 from collections.abc import Callable, Sequence

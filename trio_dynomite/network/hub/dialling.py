@@ -1,7 +1,5 @@
 """Connecting to a storage server over TCP or a Unix socket, with or without TLS."""
 
-from __future__ import annotations
-
 import socket
 import ssl
 

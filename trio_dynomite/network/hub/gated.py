@@ -1,7 +1,5 @@
 """A channel whose output waits until the storage has confirmed the turn's writes."""
 
-from __future__ import annotations
-
 from collections import deque
 
 from attrs import define, field

@@ -5,8 +5,6 @@ thread and the hub wake only for complete records, so thousands of clients that 
 little. A connection gets its session after the handshake. Slow handshakes are dropped to make room.
 """
 
-from __future__ import annotations
-
 import socket
 import ssl
 import time

@@ -5,8 +5,6 @@ overtake the last reply. A client with a too long request would never read the e
 direction is closed first. Further input is read and discarded until the other end closes, or takes too long.
 """
 
-from __future__ import annotations
-
 import fcntl
 import socket
 import sys

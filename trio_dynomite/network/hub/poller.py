@@ -3,8 +3,6 @@
 Event masks are epoll's on all systems.
 """
 
-from __future__ import annotations
-
 import select
 from collections.abc import Callable
 from typing import Any, Final, Protocol

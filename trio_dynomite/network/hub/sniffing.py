@@ -1,7 +1,5 @@
 """Tell TLS from plain text at a port that takes both, by looking at the first byte without reading it."""
 
-from __future__ import annotations
-
 import socket
 import time
 from collections.abc import Callable

@@ -6,8 +6,6 @@ handler neither sends nor receives anything. If the other end's certificate is r
 A connection that ends without TLS's close message counts as lost.
 """
 
-from __future__ import annotations
-
 import ssl
 from collections.abc import Callable
 from contextlib import suppress

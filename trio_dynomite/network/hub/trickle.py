@@ -5,8 +5,6 @@ precedes a slow reply is spread over the wait. A turn may be that long, so it ta
 core, that needs no GIL (`native/trickle.pyx`).
 """
 
-from __future__ import annotations
-
 import os
 import select
 import socket

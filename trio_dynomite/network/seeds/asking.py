@@ -4,8 +4,6 @@ The task runs as long as the node. A seed may start later, and two parts of a cl
 each other through a seed. Each error is logged once, and the task tries again with back-off.
 """
 
-from __future__ import annotations
-
 import socket
 from contextlib import suppress
 from functools import partial

@@ -2,8 +2,6 @@
 redirects and no proxies.
 """
 
-from __future__ import annotations
-
 import ssl
 from base64 import b64encode
 from typing import TYPE_CHECKING

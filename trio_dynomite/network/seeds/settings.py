@@ -1,7 +1,5 @@
 """Ask nodes before the start, with one frame each way. A proxy asks for their settings and members."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Collection
 from contextlib import asynccontextmanager, closing
 from functools import partial

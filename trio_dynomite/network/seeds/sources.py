@@ -5,8 +5,6 @@ Errors are reported as `SeedsError` with a reason. The packages for DNS and HTTP
 and are imported when they are first needed.
 """
 
-from __future__ import annotations
-
 import trio
 from attrs import frozen
 

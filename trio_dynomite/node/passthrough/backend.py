@@ -6,8 +6,6 @@ fixes its place in the order; the other replicas run it in that order. Everythin
 clients and peers of a node see the same order.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, ClassVar
 

@@ -8,8 +8,6 @@ the key. So the primary's server is first asked which of the keys exist. A repli
 same keys exist there; otherwise it deletes them (`library.lua`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import hiredis

@@ -4,8 +4,6 @@ If this node's server may run all commands of one read, they are sent in one pie
 replies. Other commands are handled as in any session.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 

@@ -4,8 +4,6 @@ A change applies to all nodes (`shared_users.py`). The reply is sent once they h
 can then use it on any node. Source: https://valkey.io/commands/acl and `aclCommand` in Valkey's `acl.c`.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from typing import TYPE_CHECKING

@@ -3,8 +3,6 @@
 Those are refused, with Redis Cluster's own text if it refuses them, too.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 

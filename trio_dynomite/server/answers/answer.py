@@ -1,7 +1,5 @@
 """The type of answers, and functions that several of them share."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Sequence
 from typing import TYPE_CHECKING
 

@@ -3,8 +3,6 @@
 Source: `authCommand` in Valkey's `acl.c`, `helloCommand` in `networking.c`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 

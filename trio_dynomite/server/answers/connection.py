@@ -1,7 +1,5 @@
 """Commands on the connection: PING, SELECT, RESET and Dynomite's consistency levels."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from math import inf
 from typing import TYPE_CHECKING

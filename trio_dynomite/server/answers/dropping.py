@@ -3,8 +3,6 @@
 In this order, the request can be repeated after a failure. It goes on if its client leaves.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """LATENCY: spikes by event, and the duration of each command (https://valkey.io/commands/latency-latest)."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 

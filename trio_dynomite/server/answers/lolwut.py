@@ -4,8 +4,6 @@ VERSION 5 is after "Schotter" by Georg Nees (1968): squares in a grid that fall 
 VERSION 6 is a skyline at night.
 """
 
-from __future__ import annotations
-
 from math import cos, pi, sin
 from random import Random
 from string import ascii_letters

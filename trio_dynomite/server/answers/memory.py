@@ -4,8 +4,6 @@ Python reports no more about a process's memory than the system, so Redis's more
 Source: https://valkey.io/commands/memory-stats
 """
 
-from __future__ import annotations
-
 import gc
 from collections.abc import Mapping
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """MODULE, and the other answers by which programs find out which modules and data types a node serves."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
 

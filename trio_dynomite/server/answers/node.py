@@ -1,7 +1,5 @@
 """Commands on the node: TIME, ROLE, WAIT, WAITAOF, COMMAND and LOLWUT."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from math import inf
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """The commands that a proxy refuses: they concern one node's data, or would lead clients past the proxy."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from trio_dynomite.server.answers.answer import Answer, refused

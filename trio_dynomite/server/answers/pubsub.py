@@ -3,8 +3,6 @@
 Source: https://valkey.io/topics/pubsub, `pubsub.c`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from typing import TYPE_CHECKING, Any
 

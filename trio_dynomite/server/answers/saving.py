@@ -1,7 +1,5 @@
 """SAVE, BGSAVE, LASTSAVE: write a snapshot of a node in memory, or a backup of one on disk."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 

@@ -4,8 +4,6 @@ The reply to a change is sent once all connected nodes have it (https://valkey.i
 Libraries are data, so these nodes must be enough for the level of writes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import partial
 from typing import TYPE_CHECKING

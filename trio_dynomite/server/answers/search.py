@@ -1,7 +1,5 @@
 """The `FT.*` commands. `search/` has the indexes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING

@@ -3,8 +3,6 @@
 COMMANDLOG has three kinds of entries. Only slow commands are logged here, not large requests and replies.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from itertools import islice
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """Answers that read the disk, and so may take several turns."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 

@@ -7,8 +7,6 @@ The file is a reply, so the limits for unread messages do not apply. It goes out
 reads it.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections import deque
 from collections.abc import Mapping

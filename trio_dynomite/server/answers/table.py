@@ -5,8 +5,6 @@ An answer is a function `(session, args) → encoded reply`. If the reply comes 
 answer takes a place in the session's queue and returns None.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from types import MappingProxyType
 

@@ -1,7 +1,5 @@
 """CLIENT TRACKING, CACHING, GETREDIR and TRACKINGINFO (https://valkey.io/commands/client-tracking)."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from functools import partial

@@ -1,7 +1,5 @@
 """MULTI, EXEC, DISCARD, WATCH, UNWATCH (https://valkey.io/topics/transactions, `multi.c`)."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 

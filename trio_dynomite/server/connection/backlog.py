@@ -4,8 +4,6 @@ Requests enter only at the end, and leave only at the head. Whoever has taken so
 says how many are left, and hands over no requests. So none can be replaced, repeated or moved.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import Any
 

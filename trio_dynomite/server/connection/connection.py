@@ -5,8 +5,6 @@ Meanwhile the server reads little or nothing from it, so that it takes no memory
 another node takes a place in the queue, and later ones wait behind it.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, ClassVar, Protocol

@@ -1,7 +1,5 @@
 """Describe a client in one line, as in CLIENT LIST, CLIENT INFO and ACL LOG."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from trio_dynomite.protocol.replies import text_of

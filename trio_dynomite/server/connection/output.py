@@ -3,8 +3,6 @@
 Replies need no limit, because the server stops reading from a client that does not read its replies.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from attrs import field, frozen

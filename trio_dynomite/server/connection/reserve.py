@@ -4,8 +4,6 @@
 arrives (`Transaction.is_long`), because some clients send it again if they hear nothing within their timeout.
 """
 
-from __future__ import annotations
-
 from attrs import define
 
 from trio_dynomite.network.hub.trickle import PIECES

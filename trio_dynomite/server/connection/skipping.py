@@ -5,8 +5,6 @@ has reached the node when it sends the error, read or not, with the rest of a re
 begun by then. The client may have sent later requests in spite of the error, so these run.
 """
 
-from __future__ import annotations
-
 from typing import Protocol
 
 from attrs import define

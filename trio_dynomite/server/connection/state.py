@@ -1,7 +1,5 @@
 """Who a client is, what it has chosen, and what the node keeps for it between its commands."""
 
-from __future__ import annotations
-
 from attrs import define, field
 
 from trio_dynomite.access.user import User

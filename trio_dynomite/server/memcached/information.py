@@ -3,8 +3,6 @@
 The numbers are this node's own: the items that it has a replica of, and the requests that it served.
 """
 
-from __future__ import annotations
-
 import os
 from typing import TYPE_CHECKING
 

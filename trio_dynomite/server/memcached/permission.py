@@ -3,8 +3,6 @@
 Each command needs the permission for the equivalent command of Redis on the same keys.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING
 

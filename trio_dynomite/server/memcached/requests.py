@@ -3,8 +3,6 @@
 The session does everything else. A reply that comes later has a place at the end of its queue.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import partial

@@ -1,7 +1,5 @@
 """The state that the memcached sessions of one node share."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from time import perf_counter

@@ -3,8 +3,6 @@
 `requests.py` translates requests for the coordinator, and `words.py` errors for the client.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from time import perf_counter

@@ -13,8 +13,6 @@ those are in question that it had not sent when it failed:
    may have had any, or if the search stays incomplete. A node that was drained has sent everything.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Container
 from functools import partial
 from math import inf, nextafter

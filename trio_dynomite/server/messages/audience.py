@@ -4,8 +4,6 @@ A node tells all others before it confirms its first subscription, and tells eac
 So a message that is published after the confirmation is sent to it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from math import inf

@@ -1,7 +1,5 @@
 """Which messages a failed node may have had, and which subscribers would miss them (`arrivals.py`)."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection
 from typing import TYPE_CHECKING

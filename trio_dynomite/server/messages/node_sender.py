@@ -4,8 +4,6 @@ A node that has told nothing yet counts as having some. A proxy tells the nodes 
 tell the others. So a node that starts, or that the proxy does not reach yet, keeps its messages for it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from math import inf

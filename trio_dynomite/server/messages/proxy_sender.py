@@ -7,8 +7,6 @@ After the request timeout, PUBLISH fails. A script has had its reply, so `Missed
 kept in the same way.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container
 from functools import partial
 from typing import TYPE_CHECKING, Any, ClassVar

@@ -5,8 +5,6 @@ subscribers and sends it to the peers that have any (`audience.py`). It is encod
 channel or pattern, so each subscriber costs one call.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any
 

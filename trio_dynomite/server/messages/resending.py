@@ -7,8 +7,6 @@
    announced them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from functools import partial
 from math import inf

@@ -4,8 +4,6 @@ Events without a sentence here are not shown. Neither is anything that clients w
 a page than a log.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 

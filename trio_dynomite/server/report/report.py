@@ -3,8 +3,6 @@
 It is built on request, from existing numbers, and sent by broadcast (`links/broadcast.py`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any
@@ -329,6 +327,6 @@ def _first_key(args: Sequence[bytes]) -> bytes:
     spec = find(list(args))
     try:
         keys = [] if spec is None else spec.keys(list(args))
-    except (CommandError, LookupError, ValueError):
+    except CommandError, LookupError, ValueError:
         return b""
     return keys[0] if keys and keys[0] != REDACTED else b""

@@ -3,8 +3,6 @@
 `admin/advice.py` explains what it means for the cluster and what to do.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from functools import partial
 from typing import TYPE_CHECKING, Protocol

@@ -1,7 +1,5 @@
 """What a node uses of its machine, and how well its caches work: for the report and the metrics."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 import msgspec

@@ -3,8 +3,6 @@
 It is updated a few times a second, which is cheap, so that the speed is known on request.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Hashable, Mapping
 from typing import TYPE_CHECKING

@@ -7,8 +7,6 @@ Clients follow the announcement of any node. So a node that may be cut off, and 
 last choice. Once it knows that it is cut off, it names a node of the other side (`majority.py`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from itertools import product
 from typing import TYPE_CHECKING

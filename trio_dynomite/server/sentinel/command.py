@@ -3,8 +3,6 @@
 Source: https://redis.io/docs/latest/develop/reference/sentinel-clients/
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
 

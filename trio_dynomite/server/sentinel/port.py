@@ -4,8 +4,6 @@ It often has no password. So its connections are no ordinary sessions with fewer
 few commands and subscriptions, and no way to the data, the users or the messages of applications.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
 

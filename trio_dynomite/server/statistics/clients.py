@@ -1,7 +1,5 @@
 """Everything that a node counts and times about its clients."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from math import inf
 

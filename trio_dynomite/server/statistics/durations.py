@@ -7,8 +7,6 @@ A duration is counted in one of a fixed set of buckets, four for each power of t
 core uses the same (`native/tallies.pyx`).
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections import deque
 from collections.abc import Mapping, Sequence

@@ -4,8 +4,6 @@ Counters are recorded every few seconds, and the differences give the values in 
 nothing here.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Sequence
 

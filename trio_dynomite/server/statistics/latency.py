@@ -4,8 +4,6 @@ There are two events: a quick command ("fast-command") and any other ("command")
 `latency-monitor-threshold`. Source: `latency.c`.
 """
 
-from __future__ import annotations
-
 from collections import deque
 
 from attrs import define, field

@@ -3,8 +3,6 @@
 Only the time on this node counts, not the time of waiting for others. Source: `slowlog.c`.
 """
 
-from __future__ import annotations
-
 from collections import deque
 
 from attrs import define, field, frozen

@@ -5,8 +5,6 @@ is timed on its own. `on_slow` is called for a slow command. If a pipeline of qu
 server times each command on its own for a while, to find the slow one.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Callable, Mapping
 from math import frexp, inf

@@ -104,8 +104,8 @@ class Bundle:
 
     def add_changes(self, changes: list[Change]) -> int:
         """Add keys from the core's table, until it has enough bytes. Return how many."""
-        count: int
-        count, others = self._core.add_usual(changes, self._bytes_max)
+        added: tuple[int, list[Change]] = self._core.add_usual(changes, self._bytes_max)
+        count, others = added
         self._keys += count
         for key, slot, record, _, has_cells in others:
             add = self._add_whole if has_cells else self._add_string

@@ -6,7 +6,7 @@ changes themselves.
 """
 
 from collections.abc import Callable, Iterable, Mapping
-from typing import Any
+from typing import Any, SupportsIndex
 
 from trio_dynomite.data.buckets import Buckets
 from trio_dynomite.data.cells import OF_CELLS
@@ -50,7 +50,7 @@ class NotedCells(Buckets):
         self.changed: set[bytes] = set()
 
     @classmethod
-    def over(cls, cells: Buckets) -> "NotedCells":
+    def over(cls, cells: Buckets) -> NotedCells:
         """Take over the cells of `cells`, which must not be used any more."""
         noted = cls()
         noted._only, noted._several, noted._dead = cells._only, cells._several, cells._dead
@@ -135,8 +135,9 @@ class NotedSequence(SizedSequence):
         self._note(b"LSET", b"%d" % index, mark)
         self._note(b"LREM", b"1", mark)
 
-    def insert(self, index: int, element: bytes) -> None:
+    def insert(self, index: SupportsIndex, element: bytes) -> None:
         """Insert an element before the one at `index`. Redis finds the place by that element's value."""
+        index = int(index)
         if index >= len(self):
             self.extend([element])
             return

@@ -50,7 +50,7 @@ def sample_in(reply: bytes) -> Sample:
     if error := failed(reply):
         return Sample(b"0", [], error)
     cursor, found = value_in(reply, "choose keys")
-    return Sample(cursor, list(map(Candidate, found[::3], found[1::3], found[2::3])))
+    return Sample(cursor, list(map(Candidate, found[::3], found[1::3], found[2::3], strict=True)))
 
 
 def garbage(slots: dict[int, float]) -> bytes:

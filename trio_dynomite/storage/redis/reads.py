@@ -12,7 +12,7 @@ from typing import Any
 from trio_dynomite.data.cells import HASH, SET, SORTED_SET, Cells, PythonCells
 from trio_dynomite.data.entry_id import SEQUENCE_BITS
 from trio_dynomite.data.opaque import OPAQUE, OpaqueBody
-from trio_dynomite.data.record import COUNTS, STAMP, VALUE, Record, with_expiry
+from trio_dynomite.data.record import COUNTS, VALUE, Record, with_expiry
 from trio_dynomite.data.sequence import LIST, ListBody
 from trio_dynomite.data.stream import STREAM, StreamBody
 from trio_dynomite.data.stream_groups import Group
@@ -45,7 +45,10 @@ def record_in(key: bytes, answer: list[Any], new_cells: NewCells = PythonCells) 
         if summary.kind in (LIST, STREAM):
             return (*record[:COUNTS], _sequence(key, summary, elements, groups))
         return (*record[:COUNTS], _cells(key, new_cells(summary.kind), summary.made, elements, cells))
-    return record if value is not True else (record[STAMP], native, *record[VALUE + 1 :])
+    if value is not True:
+        return record
+    stamp, _, expiry, expires, counts = record
+    return stamp, native, expiry, expires, counts
 
 
 def lacks_cells(answer: list[Any]) -> bool:

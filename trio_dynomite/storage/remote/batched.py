@@ -1,7 +1,5 @@
 """A remote store that writes the changes of a turn with one request."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Container, Iterable, Sequence
 from functools import partial
 

@@ -1,7 +1,5 @@
 """A remote store that reads many keys with one request."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 
@@ -10,7 +8,7 @@ from attrs import define, field
 from trio_dynomite.data.record import Record, newest
 from trio_dynomite.storage.remote.cache import Entry
 from trio_dynomite.storage.remote.driver import ListingDriver, Reply
-from trio_dynomite.storage.remote.store import Read, RemoteStore, cut
+from trio_dynomite.storage.remote.store import RemoteStore, cut
 from trio_dynomite.storage.servers.pipe import LOST
 
 LONG = 20_000
@@ -32,7 +30,7 @@ class BatchedReader(RemoteStore):
         """Return how long the server may be silent because of this store's requests."""
         return self._long_work * _ELEMENT_S
 
-    def _taking(self, elements: int, then: Callable[[Read], None]) -> Callable[[Read], None]:
+    def _taking[Read](self, elements: int, then: Callable[[Read], None]) -> Callable[[Read], None]:
         """Count a request's elements until the function that is returned passes its result to `then`."""
         if elements <= LONG:
             return then

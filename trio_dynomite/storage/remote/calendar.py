@@ -34,7 +34,7 @@ class ServerCalendar:
     driver: ListingDriver
     ask: Callable[..., None]
     """As `RemoteStore.ask`."""
-    room: "Room | None"
+    room: Room | None
     keys_max: int
     """How many keys memory has."""
     _here: ExpiryIndex = field(factory=ExpiryIndex)

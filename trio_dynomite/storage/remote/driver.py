@@ -40,7 +40,7 @@ class Head:
     author: int = 0
 
     @classmethod
-    def of(cls, record: Record, cells: Any) -> "Head":
+    def of(cls, record: Record, cells: Any) -> Head:
         """Return the head of a record. `cells`: its elements, or the sums of these; None if it has none."""
         return cls(
             digest(record),
@@ -195,7 +195,7 @@ class ListingDriver(Driver, Protocol):
     def listed(self, reply: Reply) -> dict[bytes, Head]:
         """Return the heads in a reply. Raises ProtocolError."""
 
-    def bundle(self, refusal: str = "") -> "Bundle":
+    def bundle(self, refusal: str = "") -> Bundle:
         """Make a bundle for all keys of a commit, or a small one if the server's `refusal` requires that."""
 
     def command(self, args: list[bytes]) -> bytes:

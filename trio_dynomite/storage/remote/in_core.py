@@ -9,8 +9,6 @@ an entry, for whatever else is done to it, and the key returns when the server h
 Each turn's changes in the table are a numbered **sending**, which goes with the turn's entries.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from enum import IntEnum
 from typing import TYPE_CHECKING, Any

@@ -5,8 +5,6 @@ all keys. To read a whole slot, its listing is fetched first, and its records if
 flush, a slot is listed, older keys are deleted on the server, and the rest is counted again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from itertools import islice

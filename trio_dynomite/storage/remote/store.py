@@ -6,13 +6,11 @@ at a time. If the server has another version than the one read (another writer, 
 and merged like another replica's record, and the result is written.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Container, Iterable, Sequence
 from functools import partial
 from math import inf
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
@@ -31,8 +29,6 @@ from trio_dynomite.storage.store import Store
 
 if TYPE_CHECKING:
     from trio_dynomite.storage.redis.room import Room
-
-Read = TypeVar("Read")
 
 
 @define(eq=False)
@@ -167,7 +163,7 @@ class RemoteStore(Store):
         for key in keys:
             self.cache.unpin(key)
 
-    def ask(
+    def ask[Read](
         self,
         request: bytes,
         read: Callable[[Reply], Read],
@@ -180,7 +176,7 @@ class RemoteStore(Store):
         `refused`: called with the error, if the server accepts no writes now."""
         self.connection.send(request, self._reader(read, then, refused))
 
-    def _reader(
+    def _reader[Read](
         self,
         read: Callable[[Reply], Read],
         then: Callable[[Read], None],

@@ -35,7 +35,7 @@ class UnlistedStore(RemoteStore):
     """The records of one node, on a server that removes expired keys itself."""
 
     capabilities: ClassVar[Capabilities] = ENGINES["memcached"]
-    driver: "MemcachedDriver" = field(kw_only=True)
+    driver: MemcachedDriver = field(kw_only=True)
     expiry_index: ExpiryIndex = field(factory=NoExpiryIndex)
     is_cold: bool = False
     """Whether other replicas may have what the server lacks."""

@@ -11,8 +11,6 @@ links work. If backups are on another file system, it is copied there afterwards
     backup_path / node / time, as 20261124T160844.123Z
 """
 
-from __future__ import annotations
-
 import errno
 import math
 import shutil

@@ -7,8 +7,6 @@ Each slot is of one moment, but the whole is not. Journals come first (`coordina
 that has left its journal by then is in its keys.
 """
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Callable, Iterator
 from contextlib import closing

@@ -102,7 +102,7 @@ class Deferred:
             start, stop = bisect_left(keys, lower), bisect_left(keys, upper)
             yield from zip(keys[start:stop][::step], values[start:stop][::step], strict=True)
 
-    def copy(self) -> "Deferred":
+    def copy(self) -> Deferred:
         """Return the pages as they are now, for reading in later turns."""
         return evolve(self, firsts=[*self._firsts], lasts=[*self._lasts], pages=[*self._pages])
 

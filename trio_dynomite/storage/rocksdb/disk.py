@@ -145,7 +145,7 @@ class Disk:
         """The estimated memory of the cells that are kept."""
         return self.recent.used + self.sparse.used
 
-    def area(self, prefix: bytes) -> "Area":
+    def area(self, prefix: bytes) -> Area:
         """Return the area with this prefix. While it has pending changes, there is only one."""
         area = self.written.get(prefix) or self._lasting.get(prefix) or Area(self, prefix)
         if len(prefix) == 1:
@@ -310,7 +310,7 @@ class Disk:
             del cursor  # or an exception would keep it
         return pairs, lower if reverse else upper, size
 
-    def read_ahead(self, ranges: Iterable[Range | None], room: int) -> Generator[None, None, None]:
+    def read_ahead(self, ranges: Iterable[Range | None], room: int) -> Generator[None]:
         """Bring up to `room` bytes of ranges into RocksDB's cache. Yield wherever it may have waited.
 
         None stands for a step in which `ranges` has read by itself."""

@@ -4,18 +4,15 @@ A command may use fewer than were made for it. So all bodies share one limit. Dr
 that was added later, so they are dropped then: when no command waits for any, or after many elements.
 """
 
-from typing import Generic, TypeVar
-
 from attrs import define, field
 
-Drawn = TypeVar("Drawn")
 KEPT_MAX = 8192
 _MANY = 16
 """As a fraction of the body."""
 
 
 @define(eq=False)
-class Draws(Generic[Drawn]):
+class Draws[Drawn]:
     """The unused draws of one database."""
 
     count: int = 0

@@ -107,7 +107,7 @@ def _locked(folder: Path, *, is_read_only: bool) -> Iterator[None]:
     with (folder / "LOCK").open("ab") as lock:
         try:
             fcntl.lockf(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except (BlockingIOError, PermissionError):
+        except BlockingIOError, PermissionError:
             raise OSError(f"another process holds the lock {lock.name}") from None
         yield
 

@@ -128,7 +128,9 @@ class DiskOrder:
         """Remove the values under some existing keys."""
         keys.sort()
         lower, upper, area = keys[0], keys[-1] + b"\0", self._area
-        if all(map(eq, keys, map(itemgetter(0), area.walk(lower, upper)))):  # none is between them
+        if all(
+            map(eq, keys, map(itemgetter(0), area.walk(lower, upper)), strict=False)
+        ):  # none is between them
             if not any(area.walk(self._low, lower, first=1)):
                 self._low, self.front = upper, self._front(upper)
             elif not any(area.walk(upper, self._high, first=1)):

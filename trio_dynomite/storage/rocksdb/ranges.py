@@ -18,7 +18,7 @@ _AT_A_TIME = 4
 _STEPS_MAX = 32
 """Of one user in a turn. They take some milliseconds even without a wait."""
 
-Steps = Generator[None, None, None]
+Steps = Generator[None]
 
 
 class Pace(Protocol):

@@ -4,8 +4,6 @@ They are not Trio's: the hub stays in its loop for milliseconds, and would hear 
 socket in the hub's set wakes it instead. Of rocksdict's reads, only that of a list lets other threads run.
 """
 
-from __future__ import annotations
-
 import resource
 import socket
 import threading

@@ -15,8 +15,6 @@ A failed sync counts as a failed disk (`coordinator/limits/full_disk.py`). The n
 until it has reopened the database, which writes its log into tables.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from functools import partial

@@ -4,8 +4,6 @@ RocksDB frees it when it compacts the tables, which it does where much is writte
 flushed, or has lost a large collection, may have no writes there for a long time.
 """
 
-from __future__ import annotations
-
 import trio
 from attrs import define
 

@@ -6,8 +6,6 @@ long, counts as disconnected; an idle one is pinged. The function that connects 
 knows nothing of sockets.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Awaitable, Callable, Iterable
 from functools import partial

@@ -175,6 +175,6 @@ class ManagedServer:
                 async with await trio.open_unix_socket(self.folder.socket) as stream:
                     await stream.send_all(self.ask)
                     return bytes(await stream.receive_some(100))
-            except (OSError, RuntimeError, trio.BrokenResourceError):
+            except OSError, RuntimeError, trio.BrokenResourceError:
                 pass
         return b""

@@ -4,8 +4,6 @@ All requests of a turn are sent in one write. Replies are returned as bytes. If 
 waiting requests are answered in that turn with LOST: they may have been executed or not.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Protocol

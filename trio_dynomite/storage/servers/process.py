@@ -32,7 +32,7 @@ os.execv(sys.argv[2], sys.argv[2:])
 class ServerProcess:
     """A running server."""
 
-    process: "subprocess.Popen[bytes]"
+    process: subprocess.Popen[bytes]
 
     @property
     def pid(self) -> int:

@@ -1,7 +1,5 @@
 """Play a story, and judge it."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """The clients of a story: they write strings, fields, counters and pairs, and judge every reply."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import partial

@@ -4,8 +4,6 @@ The steps are drawn while the story is played, because each depends on the state
 Those that are impossible are left out. Stories with odd seeds have the default settings.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress

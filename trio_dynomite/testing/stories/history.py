@@ -4,8 +4,6 @@ A read may return the value of any write that no binding write has replaced. A w
 acknowledgement on, unless it is lost in one of the ways that `losses.py` excuses.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import count
 from math import inf

@@ -1,7 +1,5 @@
 """What one fault or action costs the clients of the other nodes: errors, and the longest stall."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable
 

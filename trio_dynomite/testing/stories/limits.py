@@ -1,7 +1,5 @@
 """What is not promised with nodes in memory: those cannot know at a start that there was a cluster."""
 
-from __future__ import annotations
-
 from attrs import define, field
 
 from trio_dynomite.testing.sim_cluster import SimCluster, datacenter_of, rack_of

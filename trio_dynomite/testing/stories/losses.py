@@ -7,8 +7,6 @@
 A disk has a write if it is a replica of the key, and has that record or a later acknowledged one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 from math import inf
 

@@ -3,8 +3,6 @@
 The steps themselves refuse only what depends on the state of the cluster, such as starting a running node.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -121,7 +119,7 @@ class Proofreader:
     def _read_field(self, text: str) -> None:
         try:
             ((key, value),) = table_of([text]).items()
-        except (ValueError, SyntaxError):
+        except ValueError, SyntaxError:
             raise ImpossibleStepError(f"{text!r} is not a key with a value as in Python") from None
         _check_setting(f"nodes.{self.nodes[-1]}.{key}", value)
         if key == "replaces":

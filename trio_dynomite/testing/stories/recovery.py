@@ -3,8 +3,6 @@
 It may need an operator only if most replicas of a range have lost data. `status` must then name the command.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from contextlib import suppress
 from math import inf

@@ -1,7 +1,5 @@
 """Shorten a failing story, so that it still fails in the same way."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The state of a story that is being played: its cluster, its clients, and what has happened to the nodes."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Collection, Iterable
 from functools import partial

@@ -1,7 +1,5 @@
 """A story as data, and the ways in which it can fail."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 from attrs import field, frozen

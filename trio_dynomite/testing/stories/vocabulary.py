@@ -1,7 +1,5 @@
 """The words of a story, and the functions that play them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from types import MappingProxyType
 

@@ -1,7 +1,5 @@
 """Clients with a local cache, which servers invalidate (CLIENT TRACKING)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -5,8 +5,6 @@ switch to another node after a timeout, and are disconnected at any time. The re
 linearizable (`linearizability`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Storms with clients that behave like real programs. Nodes may be overloaded, and clocks may be wrong."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import ClassVar
 

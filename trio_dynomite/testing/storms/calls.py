@@ -3,8 +3,6 @@
 Tests with simulated clients and with real nodes use them.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Mapping
 from math import inf

@@ -5,8 +5,6 @@ remove elements, set and clear expiry times, rename and copy keys, also between 
 run, everything or one database is flushed at times.
 """
 
-from __future__ import annotations
-
 import random
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Storms with fast tombstone collection, with records in memory or on storage servers."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import ClassVar
 

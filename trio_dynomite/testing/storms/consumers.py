@@ -5,8 +5,6 @@ consumers whose reply was lost or unknown may have removed an item. Some consume
 during all faults. In the end each of them must get an item.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 from typing import TYPE_CHECKING, ClassVar

@@ -1,7 +1,5 @@
 """Storms on a full cache, which collects tombstones early, also without the replicas that are down."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, ClassVar
 

@@ -5,8 +5,6 @@ learns from its reply whether the number existed: it was incremented, or started
 value must be exact.
 """
 
-from __future__ import annotations
-
 from typing import Any, ClassVar
 
 from attrs import define, field

@@ -1,7 +1,5 @@
 """Storms in which a replica loses writes that it has acknowledged, while the cut in the network moves."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import ClassVar
 

@@ -1,7 +1,5 @@
 """Storms over a cluster whose members change: nodes join existing or new racks, and some are removed."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import ClassVar
 

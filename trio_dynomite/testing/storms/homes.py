@@ -4,8 +4,6 @@ Meanwhile the home moves, nodes fail, the datacenters are cut apart, and one tak
 strictly serializable, without the writes that a former home has made after a takeover.
 """
 
-from __future__ import annotations
-
 import random
 from functools import partial
 from itertools import count

@@ -1,7 +1,5 @@
 """Check the guarantees of a simulated cluster after all faults are healed."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import reduce
 from typing import Any

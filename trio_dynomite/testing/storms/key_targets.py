@@ -5,8 +5,6 @@ reader, at all times. The sets of a union may have different primaries. The resu
 correct at a quorum.
 """
 
-from __future__ import annotations
-
 from typing import Any, ClassVar
 
 from attrs import define, field

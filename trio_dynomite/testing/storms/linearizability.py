@@ -10,8 +10,6 @@ after that outcome was reported, since that write has a newer timestamp.
 The search is Wing and Gong's, with Lowe's cache of visited states.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from math import inf
 from typing import Any

@@ -1,7 +1,5 @@
 """Storms over a planned ring: nodes join, leave and replace each other, several at once, during faults."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import ClassVar

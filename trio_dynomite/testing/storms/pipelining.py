@@ -1,7 +1,5 @@
 """Storms whose clients send at any moment, and mix commands of the native core with others."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import Any, ClassVar

@@ -1,7 +1,5 @@
 """Simulated clients with a connection, which reconnect when it ends."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 from attrs import define, field

@@ -1,7 +1,5 @@
 """Storms in which the clients are behind proxies. Faults strike those, too."""
 
-from __future__ import annotations
-
 from typing import ClassVar
 
 from attrs import define

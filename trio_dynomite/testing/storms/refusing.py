@@ -3,8 +3,6 @@
 A minority of the racks may stay full for longer. The others must serve all requests meanwhile.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import ClassVar

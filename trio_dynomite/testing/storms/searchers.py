@@ -4,11 +4,9 @@ Each key has one writer, which gives it up after a write with an unknown outcome
 have one order. A search must find a key as it was at some moment between the request and the reply.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from math import inf
-from typing import Any, TypeAlias
+from typing import Any
 
 import hiredis
 from attrs import define, field
@@ -25,9 +23,9 @@ DEFINITIONS = (
 )
 _COLORS = ("red", "blue")
 _KEYS_A_WRITER = 5
-State: TypeAlias = tuple[str, int] | None
+type State = tuple[str, int] | None
 """The color of a document, which may be "", and its size. None: the key has no document."""
-_Change: TypeAlias = tuple[list[str], dict[str, State]]
+type _Change = tuple[list[str], dict[str, State]]
 """Requests, and what they make of some keys."""
 
 

@@ -1,7 +1,5 @@
 """Storms with indexes. Clients check the searches (`searchers.py`), and the simulator checks the indexes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import ClassVar
 

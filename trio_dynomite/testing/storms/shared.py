@@ -4,8 +4,6 @@ Sums must be exact in the end. Elements that were added and not removed must exi
 after the client had seen them must not. Only requests with an unknown outcome allow several results.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, ClassVar
 

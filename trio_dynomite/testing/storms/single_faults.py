@@ -6,8 +6,6 @@ runs twice or runs out of order changes one of them. Subscribers must get every 
 With proxies, all workers are behind those.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import count

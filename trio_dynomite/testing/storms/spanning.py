@@ -1,7 +1,5 @@
 """Storms for transactions on keys of several primaries: those of `transacting.py` without hash tags."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from functools import partial

@@ -1,7 +1,5 @@
 """Storms: random faults on a cluster under load, then checks. A kind and a seed repeat a storm exactly."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from typing import ClassVar

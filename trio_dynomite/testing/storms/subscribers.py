@@ -1,7 +1,5 @@
 """Writers that publish in every way, and subscribers that must get each message of an answered write once."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Mapping
 from itertools import count

@@ -5,8 +5,6 @@ the request in flight. A write with an unknown outcome ends the use of its targe
 are allowed. Unknown never counts as failed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, ClassVar
 

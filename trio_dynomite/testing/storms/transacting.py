@@ -4,8 +4,6 @@ Each transaction writes only some of its keys, and clients go on after `UNKNOWN`
 primary that comes back in part, or over later writes, breaks a guarantee.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 from functools import partial

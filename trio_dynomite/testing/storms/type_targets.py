@@ -4,8 +4,6 @@ Each has few elements and changes them all the time, so that removals, tombstone
 with faults. Every reply is known in advance.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable
 from typing import Any, ClassVar

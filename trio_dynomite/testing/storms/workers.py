@@ -4,8 +4,6 @@ They are unblocked by another client, time out, or disconnect. A pushed job must
 still be in the list. Only workers that disconnected may have removed a job.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """All clients of a simulated cluster. They record acknowledged writes, and check what they read."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from typing import Any

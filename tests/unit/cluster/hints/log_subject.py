@@ -1,7 +1,5 @@
 """What the tests of hint logs share: a folder that fails when told to, and lives of one queue over it."""
 
-from __future__ import annotations
-
 import errno
 from collections.abc import Iterable
 from typing import Any

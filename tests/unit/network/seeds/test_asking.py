@@ -1,7 +1,5 @@
 """The task that asks seeds: trouble is told once, tried again with back-off, and ends nothing."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Awaitable, Callable
 from math import inf

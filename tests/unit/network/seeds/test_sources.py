@@ -1,7 +1,5 @@
 """Each source of seeds against a real little server on this machine, and what goes wrong with it."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from pathlib import Path

@@ -28,7 +28,7 @@ class Server:
     heard: list[str] = field(factory=list)
     logged: list[str] = field(factory=list)
 
-    async def dial(self) -> "Server":
+    async def dial(self) -> Server:
         self.called_s.append(trio.current_time())
         await trio.sleep(self.takes_s)
         if self.refuses:

@@ -4,8 +4,6 @@ forms.
 A client must match all of them. Source: `parseClientFiltersOrReply` in Valkey's `networking.c`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 

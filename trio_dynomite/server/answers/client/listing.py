@@ -5,8 +5,6 @@ client, by its id or address, finds it on any node. Other kills concern one node
 how operators clear it.
 """
 
-from __future__ import annotations
-
 from functools import partial
 from typing import TYPE_CHECKING
 

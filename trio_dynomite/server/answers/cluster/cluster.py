@@ -4,8 +4,6 @@ With one of Dynomite's hashes, clients cannot compute the position of a key, so 
 Source: https://valkey.io/commands/cluster-slots and its neighbours, `cluster.c`.
 """
 
-from __future__ import annotations
-
 import ipaddress
 from collections.abc import Mapping
 from functools import cache

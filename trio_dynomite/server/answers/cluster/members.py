@@ -1,7 +1,5 @@
 """CLUSTER MEET and FORGET: add a seed, or remove a member permanently."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 

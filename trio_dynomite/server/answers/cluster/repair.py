@@ -3,8 +3,6 @@
 Anti-entropy does the same automatically, one peer every few seconds.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from trio_dynomite.cluster.repair.anti_entropy import AntiEntropy

@@ -10,8 +10,6 @@ commands on all keys cover only its own slots. As a replica it has its `client_p
 version have only the latter.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """The keys of this node's copy, by slot: COUNTKEYSINSLOT, GETKEYSINSLOT and SLOT-STATS of CLUSTER."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from itertools import islice
 from typing import TYPE_CHECKING

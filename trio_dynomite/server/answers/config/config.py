@@ -3,8 +3,6 @@
 Source: https://valkey.io/commands/config-get and config-set, `config.c`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 

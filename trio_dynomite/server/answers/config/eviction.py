@@ -3,8 +3,6 @@
 They have no timestamps, so a node that restarts has those of its file, and `status` notes a difference.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from typing import TYPE_CHECKING

@@ -3,8 +3,6 @@
 The start of a node, a reload, CONFIG REWRITE and `convert` all use this table.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping
 from math import ceil

@@ -5,8 +5,6 @@ A managed Redis is given them, too. Where one can have no effect (`kept.why_fixe
 accepted.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any
 

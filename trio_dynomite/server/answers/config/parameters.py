@@ -4,8 +4,6 @@ Some are fixed while a node runs. Each that can be set has a setting (`kept.py`)
 (`safety.py`), or has no effect here.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING

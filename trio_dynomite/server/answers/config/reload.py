@@ -3,8 +3,6 @@
 Only differences to the file as it was read last are applied. Other changes by CONFIG SET stay.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from attrs import evolve

@@ -1,7 +1,5 @@
 """CONFIG REWRITE: find the settings and users that differ from the configuration file."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING
 

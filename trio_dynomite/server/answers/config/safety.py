@@ -3,8 +3,6 @@
 CONFIG SET and `convert` apply the counterparts. `status` and `convert` report the rest.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 
 from attrs import frozen

@@ -1,7 +1,5 @@
 """CONFIG SET of the parameters that promise safety (`safety.py`), and those that have no effect on a node."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING

@@ -4,8 +4,6 @@ Subcommands that crash or stop a node are refused. Switches for features that do
 Source: Valkey's `debug.c`.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING

@@ -3,8 +3,6 @@
 It is computed over several turns, a few hundred keys each. Concurrent writes may or may not be included.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Callable
 from typing import TYPE_CHECKING

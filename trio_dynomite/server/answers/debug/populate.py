@@ -1,7 +1,5 @@
 """DEBUG POPULATE: create many test keys with SETNX, a few hundred in each turn."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from attrs import define

@@ -1,7 +1,5 @@
 """DEBUG PROTOCOL: an example of every type of both protocols, identical to Valkey's."""
 
-from __future__ import annotations
-
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import FALSE, NULL, TRUE, array, bulk, integer, mapping, set_of, verbatim
 

@@ -4,8 +4,6 @@ Only RocksDB counts them while it writes. Otherwise, a large keyspace is counted
 the result is reused for a while.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterable, Mapping
 from time import perf_counter

@@ -3,8 +3,6 @@
 `node.py` and `counts.py` have a function for each section. A new field belongs there.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
 

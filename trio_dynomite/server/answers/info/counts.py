@@ -1,7 +1,5 @@
 """The sections of INFO with counters: connections, requests, errors, and each command's calls and times."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 

@@ -3,8 +3,6 @@
 Each section is a function that returns its fields in order.
 """
 
-from __future__ import annotations
-
 import os
 import platform
 import resource

@@ -1,7 +1,5 @@
 """The steps of an operator."""
 
-from __future__ import annotations
-
 from ast import literal_eval
 from collections.abc import Iterable
 from contextlib import suppress

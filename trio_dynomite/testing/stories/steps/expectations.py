@@ -1,7 +1,5 @@
 """Steps that check more than the checker always does."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Literal
 

@@ -1,7 +1,5 @@
 """The steps in which processes, networks, clocks and storage fail."""
 
-from __future__ import annotations
-
 from functools import partial
 from itertools import count
 from math import inf

@@ -1,7 +1,5 @@
 """The nodes of a step, which must be in a certain state."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 
 from trio_dynomite.testing.stories.stage import Stage

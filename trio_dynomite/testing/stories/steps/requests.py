@@ -1,7 +1,5 @@
 """The steps in which clients send requests, or time passes."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Literal
 
