@@ -63,7 +63,6 @@ class ForkedProcess:
     """A process that the template started, with the part of `subprocess.Popen` that clusters use."""
 
     pid: int
-    pidfd: int
     ended: int
     """A pipe that gets the exit code."""
     returncode: int | None = None
@@ -84,14 +83,13 @@ class ForkedProcess:
         """Send a signal, unless the process has ended."""
         if self.poll() is None:
             try:
-                signal.pidfd_send_signal(self.pidfd, signum)
+                os.kill(self.pid, signum)
             except ProcessLookupError:  # it has ended since
                 pass
 
     def _end(self) -> int:
         self.returncode = int(os.read(self.ended, 16))
         os.close(self.ended)
-        os.close(self.pidfd)
         return self.returncode
 
 
@@ -188,9 +186,9 @@ def _fork(wire: socket.socket, request: Request, fds: Mapping[int, int]) -> Fork
     ended, ending = os.pipe()
     with _FORKING:
         socket.send_fds(wire, [json.dumps([asdict(request), [*fds]]).encode()], [ending, *fds.values()])
-        pid, (pidfd,), _, _ = socket.recv_fds(wire, 16, 1)
+        pid = int(wire.recv(16))
     os.close(ending)
-    return ForkedProcess(int(pid), pidfd, ended)
+    return ForkedProcess(pid, ended)
 
 
 @cache
@@ -238,9 +236,8 @@ def serve(tests: socket.socket) -> list[str]:
             _become(request, inherited, wanted)
             return request.arguments
         nodes[pid] = ending
-        pidfd = os.pidfd_open(pid)
-        socket.send_fds(tests, [b"%d" % pid], [pidfd])
-        for fd in (pidfd, *inherited):
+        tests.send(b"%d" % pid)
+        for fd in inherited:
             os.close(fd)
 
 
