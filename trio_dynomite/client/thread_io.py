@@ -16,6 +16,7 @@ import struct
 import threading
 from collections import deque
 from collections.abc import Callable, Iterable
+from contextlib import suppress
 from threading import get_ident
 from time import monotonic, sleep
 from typing import Any, Self
@@ -96,23 +97,23 @@ class ThreadTransport(Transport):
 class TlsTransport(ThreadTransport):
     """A socket with TLS. OpenSSL allows one thread at a time, so threads wait outside of it."""
 
-    __slots__ = ("_busy",)
+    __slots__ = ("busy",)
 
     def _prepare(self) -> None:
         self.sock.setblocking(False)
-        self._busy = threading.Lock()
+        self.busy = threading.RLock()
 
     def receive(self) -> None:
         """Fill the buffer with what arrives within `_LOOK_S`. Raises OSError."""
         poll = select.poll()
         poll.register(self.fd, select.POLLIN)
         poll.poll(_LOOK_S * 1000)
-        with self._busy:
+        with self.busy:
             super().receive()
 
     def write(self, data: bytes | memoryview) -> str | None:
         """As for any socket."""
-        with self._busy:
+        with self.busy:
             return super().write(data)
 
 
@@ -133,7 +134,7 @@ class ThreadIO(IO):
         self._reset()
 
     def _reset(self) -> None:
-        self.guard = threading.RLock()
+        self.guard: threading.RLock = threading.RLock()
         self._dirty: list[Link] = []
         self._open: set[ThreadTransport] = set()
         """The sockets that are not closed. Their last user closes them, or it could use a reused number."""
@@ -224,7 +225,10 @@ class ThreadIO(IO):
     def _clean_up(self) -> None:
         """Give up the roles of this thread, which was interrupted."""
         me = get_ident()
+        _release(self.guard)
         for transport in self.change(self._open.copy):
+            if isinstance(transport, TlsTransport):
+                _release(transport.busy)
             is_reader, is_writer = transport.roles.get(_READER) == me, transport.roles.get(_WRITER) == me
             if is_writer or (is_reader and isinstance(transport, TlsTransport)):  # bytes may be lost
                 self.change(self._ended, transport, "a call was interrupted", monotonic())
@@ -436,6 +440,16 @@ class ThreadIO(IO):
                     self._leave(transport, _READER)
                 else:
                     poll.unregister(fd)
+
+
+def _release(lock: threading.RLock) -> None:
+    """Give up a lock if this thread holds it.
+
+    On Python 3.14, an exception from a signal handler can arrive after `with` has taken a lock, and before
+    its block begins: https://github.com/python/cpython/issues/148874."""
+    with suppress(RuntimeError):
+        while True:
+            lock.release()
 
 
 def finish(coroutine: Any) -> Any:

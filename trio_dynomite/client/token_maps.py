@@ -2,6 +2,7 @@
 
 from http.client import HTTPException
 from random import Random
+from urllib.error import HTTPError
 from urllib.request import HTTPSHandler, ProxyHandler, Request, build_opener
 
 from trio_dynomite.client.options import Options
@@ -37,6 +38,8 @@ def read(options: Options) -> Topology | str:
                     tls=options.tls,
                 )
         except (OSError, HTTPException) as error:
+            if isinstance(error, HTTPError):  # it holds the connection
+                error.close()
             problems.append(f"{url}: {error}")
         except (ValueError, LookupError, TypeError, AttributeError, DynomiteError) as error:
             problems.append(f"{url} returned no valid token map: {type(error).__name__}: {error}")
