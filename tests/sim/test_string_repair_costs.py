@@ -15,7 +15,7 @@ from trio_dynomite.testing.sim_cluster import SimCluster
 
 pytestmark = pytest.mark.usefixtures("few_slots")
 ONE, QUORUM = "DC_ONE", "DC_QUORUM"
-SIZES = {"rocksdb": 300_000, "disk": 1_200_000, "memory": 1_200_000}
+SIZES = {"rocksdb": 300_000, "synced-rocksdb": 300_000, "disk": 1_200_000, "memory": 1_200_000}
 """In memory, a shorter string may be sent whole. A longer one would stall the simulator's tiny RocksDB."""
 HUGE = 9_000_000
 """More than a page of a sync."""
@@ -128,6 +128,8 @@ FAULTS = [(cut_and_kill, "a1"), *[(fault, node) for fault in (pause, kill, cut) 
 def test_a_node_gets_only_the_quorum_writes_that_it_missed(
     storage: str, has_core: bool, command: str, fault: Fault, node: str
 ) -> None:
+    if fault is cut_and_kill and storage == "rocksdb":  # the power failure would take an unsynced string
+        storage = "synced-rocksdb"
     writer = written(storage, QUORUM, command, has_core=has_core)
     assert traffic_after(writer, fault, node) < LITTLE
     assert writer.errors == []

@@ -11,8 +11,7 @@ from trio_dynomite.search.pace import Pace
 from trio_dynomite.search.query import Term
 
 Postings = dict[int, Any]
-"""The numbers of documents, each with the positions of a word in it, or with None for a tag. Unlike a
-set, a dictionary of integers is not tracked by the garbage collector."""
+"""The numbers of documents, each with the positions of a word in it, or with None for a tag."""
 SHARDS = 64
 """A dictionary grows in one step, which would be long if it had all terms."""
 _TERM_BYTES, _PAIR_BYTES, _POSTINGS_BYTES = 90, 56, 140

@@ -179,17 +179,21 @@ def many_hashes():
         yield {b"tag": b"all,t%d,u%d" % (number // 10, number), b"number": b"%d" % number, b"text": text}
 
 
-def test_the_size_is_near_the_truth_and_documents_add_no_tracked_objects():
-    index_of([TEXT], [{b"text": b"lamp"}])
+def tracked_objects():
+    """Other than dictionaries: Python tracks each of those, and a node's collector freezes them."""
     gc.collect()
-    objects = len(gc.get_objects())
+    return sum(type(one) is not dict for one in gc.get_objects())
+
+
+def test_the_size_is_near_the_truth_and_documents_add_only_dictionaries_to_the_collector():
+    index_of([TEXT], [{b"text": b"lamp"}])
+    objects = tracked_objects()
     tracemalloc.start()
     index = index_of([TAG, NUMBER, TEXT], many_hashes())
     used, _ = tracemalloc.get_traced_memory()
     tracemalloc.stop()
     assert index.size == pytest.approx(used, rel=0.3)
-    gc.collect()
-    assert len(gc.get_objects()) - objects < 400
+    assert tracked_objects() - objects < 400
 
 
 def test_an_intersection_starts_from_its_smallest_part():
