@@ -138,7 +138,7 @@ class Pool:
         chosen = self._choose(nodes)
         if isinstance(chosen, Parking) or self._awaits_nearer(chosen):
             return self.parking
-        if chosen.node.address == nodes[0]:
+        if chosen.node.address in nodes[:1]:  # slots have no nodes while all of theirs are down
             return chosen
         detour = self.detours.get(chosen.node.address)
         if detour is None or detour.state in (State.NEW, State.DOWN):

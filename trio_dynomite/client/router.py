@@ -96,7 +96,7 @@ class Router:
         """The node for a subscription: the primary of a sharded channel, or any node that is up, in turn."""
         topology = self.directory.topology
         assert topology is not None
-        nodes = topology.nodes if key is None else topology.nodes_of(key)
+        nodes = (() if key is None else topology.nodes_of(key)) or topology.nodes
         up = {link.node.address for link in self.links_up()}
         usable = [address for address in nodes if address in up] or list(nodes)
         self._turn += 1

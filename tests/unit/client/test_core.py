@@ -237,6 +237,18 @@ def test_requests_succeed_despite_a_wrong_topology() -> None:
     assert client.until_over(*calls) == [b"OK"] * 50
 
 
+def test_slots_without_a_node_are_sent_to_any_node() -> None:
+    """CLUSTER SLOTS leaves out the slots whose replicas are all down."""
+    cluster = SimulatedCluster(ADDRESSES)
+    honest = Virtual(cluster).core.directory.topology
+    assert honest is not None
+    (count, nodes), *others = honest.ranges
+    client = Virtual(cluster, topology=evolve(honest, ranges=((1, nodes), (count - 1, ()), *others)))
+    calls = [client.ask("SET", f"k{number}", number, level="DC_QUORUM") for number in range(50)]
+    assert client.until_over(*calls) == [b"OK"] * 50
+    assert {client.core.subscription_node(b"k%d" % number) for number in range(50)} <= set(honest.nodes)
+
+
 def test_refused_command_of_a_pipeline_does_not_overtake_a_later_one() -> None:
     client = Virtual(SimulatedCluster(ADDRESSES))
     pool, now = client.core.pool(""), client.timeline.now_s
