@@ -5,6 +5,7 @@
 
 from collections.abc import Callable
 from functools import partial
+from math import inf
 
 from attrs import define
 
@@ -52,6 +53,8 @@ class InitialSync:
     waits_for: str = ""
     """Why it cannot end, if only an operator or a returning node can change that."""
     _explained: str = ""
+    _stuck_s: float = inf
+    """Since when the creation of the cluster needs an operator."""
     _began_s: float = 0.0
     _logged_s: float = 0.0
 
@@ -101,12 +104,15 @@ class InitialSync:
             self._wait(self.creation.obstacle or f"{silence}; {OR_ACCEPT}")
 
     def _explain_creation(self) -> None:
-        """Say early why there is no cluster: whoever has started the node is probably watching."""
-        if self.roster.turn.mono_s - self._began_s > _EXPLAIN_S:
-            obstacle = self.creation.obstacle
-            if obstacle != self._explained and (not obstacle or self.creation.needs_operator):
-                self._explained = obstacle
-                self._wait(obstacle)
+        """Say early why there is no cluster: whoever has started the node is probably watching.
+
+        The obstacle must last: a node on this machine records a new cluster before it tells the others."""
+        now_s = self.roster.turn.mono_s
+        self._stuck_s = min(self._stuck_s, now_s) if self.creation.needs_operator else inf
+        obstacle = self.creation.obstacle if now_s - self._stuck_s > _EXPLAIN_S else ""
+        if obstacle != self._explained:
+            self._explained = obstacle
+            self._wait(obstacle)
 
     @property
     def _is_time(self) -> bool:
