@@ -11,6 +11,7 @@ FIRST, SECOND, THIRD, FOURTH, LATEST = "538522e", "6469675", "58b0701a", "8c852b
 _ROOT = Path(__file__).parents[1]
 _FOLDER = _ROOT / "build" / "released"
 """The code stays here, so that Python compiles each module of a release only once."""
+_PIDFDS = Path(__file__).with_name("pidfds")
 
 
 def check_out(commit: str) -> Path | None:
@@ -46,4 +47,4 @@ def code_of(commit: str) -> Path:
 def run_released(node: LocalNode, directory: Path) -> None:
     """From its next start on, `node` runs the code in `directory`."""
     # Safe: else the code of the working directory would come first.
-    node.variables.update(PYTHONPATH=str(directory), PYTHONSAFEPATH="1")
+    node.variables.update(PYTHONPATH=f"{directory}:{_PIDFDS}", PYTHONSAFEPATH="1")
