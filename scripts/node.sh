@@ -1,13 +1,13 @@
 #!/bin/sh
 # Gets the clients for Node.js that the integration tests run against a cluster, into
-# tests/integration/node/node_modules. Where there is no Node.js 20 with npm, it comes from conda-forge.
+# tests/integration/node/node_modules. Where there is no Node.js 26 with npm, it comes from conda-forge.
 # Does nothing when that was done before.
 set -eu
 cd "$(dirname "$0")/.."
 
 PATH="$PWD/.servers/nodejs/bin:$PATH"
-if ! command -v npm >/dev/null || ! node -e 'process.exit(Number(parseInt(process.versions.node) < 20))' 2>/dev/null; then
-    sh scripts/conda.sh nodejs "nodejs>=22"
+if ! command -v npm >/dev/null || ! node -e 'process.exit(Number(parseInt(process.versions.node) < 26))' 2>/dev/null; then
+    sh scripts/conda.sh nodejs "nodejs>=26"
 fi
 
 cd tests/integration/node

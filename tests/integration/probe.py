@@ -14,5 +14,5 @@ COMMANDS = 9
 def built(folder: Path, name: str = "probe") -> Path:
     """The module, or another one beside it, compiled into a folder."""
     source, target = SOURCES / f"{name}.c", folder / f"{name}.so"
-    subprocess.run([need("cc"), "-std=gnu99", "-shared", "-fPIC", "-O1", "-o", target, source], check=True)
+    subprocess.run([need("cc"), "-std=gnu23", "-shared", "-fPIC", "-O1", "-o", target, source], check=True)
     return target

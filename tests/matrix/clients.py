@@ -68,7 +68,7 @@ def _node() -> list[str]:
 
 
 def _go() -> list[str]:
-    _debian(["go", "version"], "golang-go")
+    _debian(["go", "version"], "golang-go")  # an older one fetches the version that go.mod names
     _run("go", "build", "-buildvcs=false", "-o", CACHE / "go", cwd=HERE / "go")
     return [str(CACHE / "go")]
 

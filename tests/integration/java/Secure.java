@@ -11,8 +11,7 @@ import javax.net.ssl.SSLContext;
 import javax.net.ssl.TrustManagerFactory;
 import redis.clients.jedis.DefaultJedisClientConfig;
 import redis.clients.jedis.HostAndPort;
-import redis.clients.jedis.JedisCluster;
-import redis.clients.jedis.JedisPooled;
+import redis.clients.jedis.RedisClient;
 
 /** Jedis and Lettuce with TLS: CA_FILE PORT. */
 class Secure {
@@ -37,11 +36,12 @@ class Secure {
         context.init(null, factory.getTrustManagers(), null);
         var config = DefaultJedisClientConfig.builder().ssl(true).sslSocketFactory(context.getSocketFactory()).build();
         HostAndPort node = new HostAndPort(HOST, port);
-        try (JedisPooled client = new JedisPooled(node, config)) {
+        try (var client = RedisClient.builder().hostAndPort(node).clientConfig(config).build()) {
             client.set("jedis", "plain");
             System.out.println("jedis " + client.get("jedis"));
         }
-        try (JedisCluster client = new JedisCluster(Set.of(node), config)) {
+        var cluster = redis.clients.jedis.RedisClusterClient.builder().nodes(Set.of(node)).clientConfig(config);
+        try (var client = cluster.build()) {
             client.set("jedis", "cluster");
             System.out.println("jedis " + client.get("jedis"));
         }

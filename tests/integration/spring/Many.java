@@ -1,5 +1,5 @@
 // Spring Boot's template, cache and listener. `test_frameworks.py` describes the program.
-package many;
+package spring;
 
 import java.nio.file.Files;
 import java.nio.file.Path;
