@@ -21,6 +21,7 @@ NOWHERE = b"\xff{db9999999999}"
 RESTORING = b"trio-dynomite:restoring"
 """The key that names a backup while that is restored."""
 _NUMBERED = re.compile(rb"\xff\{db(0|[1-9][0-9]{0,9})\}")
+_HIDDEN = re.compile(rb"\xff\{db[1-9][0-9]{9}\}")
 
 
 def prefix_of(database: int) -> bytes:
@@ -57,7 +58,7 @@ def within(database: int, names: Iterable[bytes]) -> list[bytes]:
 
 def is_hidden(name: bytes) -> bool:
     """Whether a name is one that clients never see."""
-    return name >= MARK and split(name)[0] >= HIDDEN
+    return name >= MARK and _HIDDEN.match(name) is not None
 
 
 def is_never_evicted(name: bytes) -> bool:

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from attrs import define, field
 
-from trio_dynomite.data.databases import HIDDEN, MARK, split, within
+from trio_dynomite.data.databases import HIDDEN, MARK, is_hidden, split, within
 from trio_dynomite.data.record import ABSENT, DIGEST_MASK, EXPIRES, VALUE, Record, is_live
 from trio_dynomite.data.record import kind as kind_of
 from trio_dynomite.storage.contract import SLOTS, Records
@@ -141,7 +141,7 @@ class Listing(Dates):
 
     def note_marked(self, slot: int, name: bytes, stamp: int, *, has_value: bool) -> None:
         """Note a record whose name may be numbered or hidden."""
-        if split(name)[0] >= HIDDEN:
+        if is_hidden(name):
             self.hidden.note(slot, name, stamp, has_value=has_value)
         else:
             self.note_numbered(name)

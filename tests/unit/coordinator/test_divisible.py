@@ -34,6 +34,7 @@ def test_write_may_lock_its_keys_for_longer_than_the_request_timeout(
     node: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(txn_coordinator, "WINDOW", 2)
+    monkeypatch.setattr(txn_coordinator, "_WINDOWS", 1)
     cluster = SimCluster.started()
     cluster.start_proxies("p1")
     cluster.wait(1)

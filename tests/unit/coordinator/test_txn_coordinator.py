@@ -36,6 +36,7 @@ EXISTS = ["EXISTS", "jobs", *[f"job:{at}" for at in range(JOBS)]]
 def small_window(monkeypatch: pytest.MonkeyPatch) -> None:
     for module in (txn_coordinator, ledger, recalls):
         monkeypatch.setattr(module, "WINDOW", WINDOW)
+    monkeypatch.setattr(txn_coordinator, "_WINDOWS", 1)
     monkeypatch.setattr(safe_levels, "KEYS_AT_ONCE", WINDOW)
 
 
@@ -47,6 +48,25 @@ def with_jobs(*racks: list[int]) -> tuple[Cluster, Client]:
     client = cluster.client(next(name for name in cluster.names if name != cluster.txn_coordinator), QUORUM)
     client(*[f"SET job:{at} 1" for at in range(JOBS)], ["RPUSH", "jobs", *map(str, range(JOBS))])
     return cluster, client
+
+
+def test_each_participant_locks_very_many_keys_in_the_order_of_their_slots(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(txn_coordinator, "_WINDOWS", 4)
+    _, client = with_jobs([2, 2, 2])
+    call, slots, turns = Post.call, dict[object, list[int]](), list[object]()
+
+    def noting(post: Post, replica_set: Any, sent: Any, answer: Any) -> None:
+        if isinstance(sent, LockKeys):
+            slots.setdefault(replica_set, []).extend(map(post.roster.store.slot_of, sent.keys))
+            turns.append(replica_set)
+        call(post, replica_set, sent, answer)
+
+    monkeypatch.setattr(Post, "call", noting)
+    assert client(["DEL", *[f"job:{at}" for at in range(JOBS)]]) == JOBS
+    assert len({*turns[: len(slots)]}) == len(slots) > 1, "all participants begin at once"
+    assert [sorted(found) for found in slots.values()] == [*slots.values()]
 
 
 @pytest.mark.thorough

@@ -37,8 +37,6 @@ _RENEW_S = 2.0
 """A key that is used all the time is locked again after this long, which shows that its lock is in use."""
 _FADING = 0.9
 """With each faster call, this share of a slow one still counts."""
-_KEYS_MAX = 1000
-"""The most keys in one call."""
 _AHEAD = 32
 """An excerpt has up to so many more elements than are needed yet, one for each request since the lock."""
 
@@ -341,9 +339,9 @@ class Ledger:
         """Divide those of some keys that have no call under way into calls."""
         groups = self.post.by_replica_set([key for key in keys if not self.locks[key].is_busy])
         return [
-            (replica_set, some[at : at + _KEYS_MAX])
+            (replica_set, some[at : at + WINDOW])
             for replica_set, some in groups.items()
-            for at in range(0, len(some), _KEYS_MAX)
+            for at in range(0, len(some), WINDOW)
         ]
 
     def _fencing_token(self) -> bytes:

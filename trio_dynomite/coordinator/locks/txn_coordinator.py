@@ -83,6 +83,8 @@ _AHEAD = 200
 _FORESEEN_MAX = 6
 """How often a request is tried before its turn. Its keys may depend on values that are not locked yet, also
 those of the requests before it. A try costs a fifth of the round of locks that it may save."""
+_WINDOWS = 4
+"""The oldest collecting request has so many windows under way, so that its participants need not wait."""
 _SLOW_SHARE = 1 / 8
 """A request is slow after this share of the request timeout. A failover may have taken half of it before."""
 
@@ -214,7 +216,7 @@ class Job(Request):
         lacking = self._lacking(ledger, self.keys)
         if len(lacking) > WINDOW:
             self.collections += not self.is_collecting
-            self.asked, self.missing = [], lacking
+            self.asked, self.missing = [], self.post.in_order_of_slots(lacking)
             return lacking[:WINDOW]
         ledger.want(lacking, self.extents)
         return lacking
@@ -226,8 +228,8 @@ class Job(Request):
             self.post.note_progress(self.since_s)
         while self.missing and len(asked) <= window // 2:
             room = window - len(asked)
-            asked += self._lacking(ledger, self.missing[-room:])
-            del self.missing[-room:]
+            asked += self._lacking(ledger, self.missing[:room])
+            del self.missing[:room]
         self.asked = asked
         ledger.want(asked, self.extents)
 
@@ -266,7 +268,10 @@ class Collected:
     jobs: list[Job]
 
     def __contains__(self, key: object) -> bool:
-        return any(key in job.keys for job in self.jobs)
+        for job in self.jobs:  # noqa: SIM110 - a generator would triple the time
+            if key in job.keys:
+                return True
+        return False
 
 
 @define(eq=False)
@@ -436,7 +441,8 @@ class TxnCoordinator:
             if isinstance(one, Job):
                 is_first = not one.is_collecting and one.after not in names and behind.isdisjoint(one.keys)
                 is_over = is_first and one.is_awaited and self._run(ledger, one, queue, done)
-                window = self._window if collecting else WINDOW  # repeats of the oldest must not slow it
+                # Repeats of the oldest must not slow it.
+                window = self._window if collecting else _WINDOWS * WINDOW
                 is_over = is_over or (one.is_collecting and self._collect(ledger, one, window))
                 if not is_over:
                     names.add(one.name)
