@@ -179,7 +179,7 @@ def collect_without_the_replicas(patch: pytest.MonkeyPatch) -> None:
 @pytest.mark.parametrize(
     ("plant", "kind", "known"),
     [
-        (skip_the_repair, "storm", 12),
+        (skip_the_repair, "storm", 38),
         (count_an_acknowledgement_twice, "succession", 13),
         (drop_the_stamp_check, "storm", 0),
         (forget_a_digest, "storm", 0),

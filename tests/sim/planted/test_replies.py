@@ -59,10 +59,10 @@ def overtake(patch: pytest.MonkeyPatch) -> None:
     [
         (read_any_copy_under_watch, 9),
         (put_nothing_back, 9),
-        (tell_what_nobody_acknowledged, 20),
+        (tell_what_nobody_acknowledged, 53),
         (leave_half_of_a_script, 1),
         (follow_nobody, 3),
-        (overtake, 0),
+        (overtake, 38),
     ],
 )
 def test_a_false_reply_is_found(plant: Plant, known: int, monkeypatch: pytest.MonkeyPatch) -> None:

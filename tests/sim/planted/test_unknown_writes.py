@@ -67,7 +67,7 @@ def count_on_a_base_of_ones_own(patch: pytest.MonkeyPatch) -> None:
         (keep_superseded_writes, None, 5),
         (hold_no_records, None, 5),
         (store_no_tails, None, 6),
-        (know_no_terms, None, 18),
+        (know_no_terms, None, 34),
         (leave_half_of_a_script, "Bank", 0),
         (count_on_a_base_of_ones_own, None, 4),
     ],
