@@ -74,7 +74,7 @@ class Ability(enum.IntEnum):
     DATA_TYPES = 1 << 37  # the node has `commands/data_types.py` with JSON, and takes splices
     ENCODES_ANEW = 1 << 38  # its storage server has a module for a data type, so splices would not fit
     SEARCH = 1 << 39  # the node indexes its records, and answers `AskIndex`
-    EXCERPTS = 1 << 41  # its key locks ask for excerpts and send them, and it heeds `Block.only_looks`
+    EXCERPTS = 1 << 41  # its key locks know excerpts and groups, and it heeds `Block.only_looks`
 
 
 class Condition(enum.IntEnum):

@@ -17,8 +17,8 @@ class Hidden:
 
     records: dict[bytes, tuple[int, int]] = field(factory=dict)
     """The slot and the timestamp of each name."""
-    locks: dict[bytes, float] = field(factory=dict)
-    """The keys that are locked in this datacenter, as `coordinator/locks/recalls.py` keeps them."""
+    locks: dict[bytes, tuple[bytes, ...]] = field(factory=dict)
+    """The keys that are locked in this datacenter, with the names of their locks (`locks/recalls.py`)."""
     on_change: Callable[[bytes, bool], None] = lambda name, has_value: None
     """Called with a name that was written or removed."""
 

@@ -9,6 +9,7 @@ The functions take names (`data/databases.py`): a key has the same position in a
 
 from binascii import crc_hqx
 from collections.abc import Callable
+from functools import cache
 
 from attrs import field, frozen
 
@@ -101,6 +102,18 @@ def redis_slot(key: bytes) -> int:
         if end > start:
             return crc_hqx(key[start:end], 0) & _SLOT_MASK
     return crc_hqx(key, 0) & _SLOT_MASK
+
+
+def tag_of(slot: int) -> bytes:
+    """Return a hash tag, without its braces, to which `redis_slot` gives this slot."""
+    return _tags()[slot]
+
+
+@cache
+def _tags() -> dict[int, bytes]:
+    """Two bytes have every checksum, so each slot has four tags. Few of these have a brace."""
+    tags = [number.to_bytes(2) for number in range(1 << 16)]
+    return {crc_hqx(tag, 0) % (1 << 14): tag for tag in tags if b"}" not in tag}
 
 
 def _same(position: int) -> int:

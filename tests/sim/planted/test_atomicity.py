@@ -7,10 +7,12 @@ import pytest
 
 from tests.sim.planted.planting import find
 from trio_dynomite.coordinator.blocking import blocking
+from trio_dynomite.coordinator.locks import groups, recalls
+from trio_dynomite.coordinator.locks.participant import Participant
 from trio_dynomite.coordinator.locks.spanning import Spanning
 from trio_dynomite.coordinator.requests.double_read import DoubleRead
 from trio_dynomite.testing.storms import spanning
-from trio_dynomite.testing.storms.spanning import Feeds, Priorities
+from trio_dynomite.testing.storms.spanning import Crowd, Feeds, Priorities
 from trio_dynomite.testing.storms.transacting import Alike, Texts
 
 Plant = Callable[[pytest.MonkeyPatch], None]
@@ -39,14 +41,24 @@ def pop_in_parts(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(blocking, "must_be_joint", lambda *request: False)
 
 
+def lock_keys_twice(patch: pytest.MonkeyPatch) -> None:
+    patch.setattr(Participant, "_other_locks", lambda self, names, keys: [])
+
+
+def lock_only_first_of_group(patch: pytest.MonkeyPatch) -> None:
+    patch.setattr(recalls, "keys_of", lambda name: groups.keys_of(name)[:1])
+
+
 @pytest.mark.parametrize(
     ("plant", "checker", "known"),
     [
         (split_writes, Alike, 0),
         (read_once, Alike, 0),
         (read_once, Texts, 0),
-        (pop_in_parts, Priorities, 0),
+        (pop_in_parts, Priorities, 1),
         (pop_in_parts, Feeds, 0),
+        (lock_keys_twice, Crowd, 0),
+        (lock_only_first_of_group, Crowd, 37),
     ],
 )
 def test_a_planted_fault_is_found(

@@ -6,7 +6,7 @@ import pytest
 
 from tests.sim.test_atomic_commands import KEYS, MGET, SIX, mset
 from trio_dynomite.coordinator.forwarding import serving
-from trio_dynomite.coordinator.locks import ledger, spanning, txn_coordinator
+from trio_dynomite.coordinator.locks import job, ledger, spanning, txn_coordinator
 from trio_dynomite.coordinator.requests.internal_commands import INTERNAL, WITH_DIGEST
 from trio_dynomite.testing.sim_cluster import SimCluster
 
@@ -33,7 +33,8 @@ def test_read_takes_locks_if_a_node_returns_no_digest(monkeypatch: pytest.Monkey
 def test_write_may_lock_its_keys_for_longer_than_the_request_timeout(
     node: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(txn_coordinator, "WINDOW", 2)
+    for module in (txn_coordinator, job):
+        monkeypatch.setattr(module, "WINDOW", 2)
     monkeypatch.setattr(txn_coordinator, "_WINDOWS", 1)
     cluster = SimCluster.started()
     cluster.start_proxies("p1")
@@ -48,13 +49,13 @@ def test_write_may_lock_its_keys_for_longer_than_the_request_timeout(
 
 
 @pytest.mark.slow
-def test_a_repeat_of_a_slow_mset_uses_the_locks_of_the_first_attempt(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_repeat_of_a_slow_write_uses_the_locks_of_the_first_attempt(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(ledger, "_RENEW_S", 0.0)  # as if it took seconds
     monkeypatch.setattr(ledger, "_WAVE_S", 0.0)
     cluster = SimCluster.started(SIX)
-    command = ["MSET", *[word for at in range(3000) for word in (f"key:{at}", "1")]]
+    command = ["MSETEX", 3000, *[word for at in range(3000) for word in (f"key:{at}", "1")]]
     first = cluster.connect("c1").send(command)
     cluster.wait_until(lambda: cluster.total("keys_borrowed") >= 1500, every_s=0.0005)
 
-    assert (first, cluster.connect("c1").ask(command)) == (["OK"], "OK")
+    assert (first, cluster.connect("c1").ask(command)) == ([1], 1)
     assert cluster.total("keys_borrowed") == 3000

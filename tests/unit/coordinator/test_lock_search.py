@@ -3,7 +3,7 @@
 import pytest
 
 from tests.unit.simulated.spanning import QUORUM, Client, Cluster, started
-from trio_dynomite.coordinator.locks import copies, txn_coordinator
+from trio_dynomite.coordinator.locks import copies, job, txn_coordinator
 
 pytestmark = pytest.mark.usefixtures("few_slots")
 
@@ -18,7 +18,7 @@ def far_client(cluster: Cluster) -> Client:
 def test_script_that_searches_for_a_key_fails_only_beyond_the_limit_of_locked_keys(
     first: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    for module in (txn_coordinator, copies):
+    for module in (txn_coordinator, job, copies):
         monkeypatch.setattr(module, "KEYS_MAX", 3000)
     cluster = started()
     client = far_client(cluster)

@@ -9,7 +9,7 @@ import pytest
 
 from tests.unit.simulated.spanning import QUORUM, Client, Cluster, started
 from trio_dynomite.cluster.links.broadcast import Reply
-from trio_dynomite.coordinator.locks import copies, ledger, recalls, txn_coordinator
+from trio_dynomite.coordinator.locks import copies, job, ledger, recalls, txn_coordinator
 from trio_dynomite.coordinator.locks.messages import Post
 from trio_dynomite.coordinator.requests import safe_levels
 from trio_dynomite.coordinator.requests.lanes import Lanes
@@ -34,7 +34,7 @@ EXISTS = ["EXISTS", "jobs", *[f"job:{at}" for at in range(JOBS)]]
 
 @pytest.fixture(autouse=True)
 def small_window(monkeypatch: pytest.MonkeyPatch) -> None:
-    for module in (txn_coordinator, ledger, recalls):
+    for module in (txn_coordinator, job, ledger, recalls):
         monkeypatch.setattr(module, "WINDOW", WINDOW)
     monkeypatch.setattr(txn_coordinator, "_WINDOWS", 1)
     monkeypatch.setattr(safe_levels, "KEYS_AT_ONCE", WINDOW)
@@ -187,14 +187,14 @@ def test_former_transaction_coordinator_returns_a_request_with_an_extended_deadl
     holding_locks(cluster, second)
     replies = cluster.client(third, QUORUM).send("MSETNX $a 1 $b 1 $c 1")
     simulation.run_for(2.5)
-    (job,) = simulation.nodes[second].coordinator.router.locks.txn_coordinator._queue
-    assert isinstance(job, txn_coordinator.Job)
-    job.lanes = Lanes(is_remote=True)  # as at a second attempt, which may be passed on
+    (waiting,) = simulation.nodes[second].coordinator.router.locks.txn_coordinator._queue
+    assert isinstance(waiting, job.Job)
+    waiting.lanes = Lanes(is_remote=True)  # as at a second attempt, which may be passed on
 
     simulation.restart(first)
     queue = simulation.nodes[first].coordinator.router.locks.txn_coordinator
     cluster.run_until(lambda: queue._queue or replies)
-    assert job.name not in [one.name for one in queue._queue if isinstance(one, txn_coordinator.Job)]
+    assert waiting.name not in [one.name for one in queue._queue if isinstance(one, job.Job)]
 
 
 @pytest.mark.parametrize(("left_s", "runs"), [(2.9, 0), (4.0, 1)])
@@ -212,7 +212,7 @@ def test_busy_transaction_coordinator_obeys_the_deadline_of_the_client(left_s: f
 def test_request_on_too_many_keys_is_refused_before_it_exceeds_the_limit(
     request_: list[str], locks: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    for module in (txn_coordinator, copies):
+    for module in (txn_coordinator, job, copies):
         monkeypatch.setattr(module, "KEYS_MAX", JOBS)
     cluster, client = with_jobs([1, 1, 1])
     assert "needs more; nothing was written" in client(request_)
@@ -221,7 +221,7 @@ def test_request_on_too_many_keys_is_refused_before_it_exceeds_the_limit(
 
 
 def test_script_whose_locks_take_too_long_fails_and_writes_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(txn_coordinator, "_ROUNDS_MAX", 0.5)
+    monkeypatch.setattr(job, "_ROUNDS_MAX", 0.5)
     cluster, client = with_jobs([1, 1, 1])
     network = cluster.simulation.network
     network.delay_min_s = network.delay_max_s = 0.08

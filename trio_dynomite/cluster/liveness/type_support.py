@@ -1,4 +1,4 @@
-"""What the members allow for the data types of `commands/data_types.py`, and for search.
+"""What the members allow for the data types of `commands/data_types.py`, for search, and for group locks.
 
 All members count, not only the neighbours. Any of them can be the primary of a request that this node
 forwards, or a replica of a key that this node writes as the transaction coordinator.
@@ -15,7 +15,7 @@ from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.storage.store import Store
 
 _HAS_TYPES, _ENCODES_ANEW = int(Ability.DATA_TYPES), int(Ability.ENCODES_ANEW)
-_SEARCH = int(Ability.SEARCH)
+_SEARCH, _EXCERPTS = int(Ability.SEARCH), int(Ability.EXCERPTS)
 _BOTH = _HAS_TYPES | _ENCODES_ANEW
 _PASSES_THROUGH = "ERR this data type does not work in a plain cache (redis.stamps)"
 _TOO_OLD = "ERR {} runs a version that lacks this data type; upgrade all nodes to 0.5.0 or later first"
@@ -37,6 +37,8 @@ class TypeSupport:
     """The same for search."""
     may_splice: bool = False
     """Whether all members, also those that are down, are known to take splices."""
+    may_group_locks: bool = False
+    """Whether they are known to understand `coordinator/locks/groups.py`."""
 
     def __attrs_post_init__(self) -> None:
         self.own.flags |= _HAS_TYPES | _SEARCH * self.can_index
@@ -49,7 +51,7 @@ class TypeSupport:
 
     def hear(self, before: int, flags: int) -> None:
         """Follow the flags of a peer's report."""
-        if (before ^ flags) & (_BOTH | _SEARCH) or not before:
+        if (before ^ flags) & (_BOTH | _SEARCH | _EXCERPTS) or not before:
             self.update()
 
     def update(self) -> None:
@@ -58,6 +60,7 @@ class TypeSupport:
         own.flags = own.flags & ~_ENCODES_ANEW | _ENCODES_ANEW * self.store.encodes_anew
         flags = {peer: peer.reported.flags for peer in self.peers}
         self.may_splice = all([one & _BOTH == _HAS_TYPES for one in (own.flags, *flags.values())])
+        self.may_group_locks = all([one & _EXCERPTS for one in flags.values()])
         old = [peer.name for peer, one in flags.items() if one and not one & _HAS_TYPES and peer.is_up]
         unable = [peer.name for peer, one in flags.items() if one and not one & _SEARCH and peer.is_up]
         unable = unable if self.can_index else ["this node"]

@@ -4,11 +4,12 @@ A commit appends one element. So it is whole or absent wherever the list goes, w
 Effects are idempotent, and may stay here after they were merged.
 """
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from typing import TYPE_CHECKING
 
 from attrs import define
 
+from trio_dynomite.coordinator.locks.groups import on_single_keys
 from trio_dynomite.coordinator.locks.messages import Effect, Outcome, Post, bodies_of, effects_of
 from trio_dynomite.protocol.frames import decode_body, encode_body
 from trio_dynomite.storage.keyspace import StoreKeyspace
@@ -22,8 +23,12 @@ _SLACK = 200
 """The commit log is rewritten when it is this much longer than twice the effects that are still needed."""
 
 
-def effects_in(elements: Iterable[bytes]) -> list[Effect]:
-    """Decode the elements of a commit log."""
+def effects_in(elements: Iterable[bytes]) -> Iterator[Effect]:
+    """Decode the elements of a commit log, as effects on keys."""
+    return on_single_keys(_decoded(elements))
+
+
+def _decoded(elements: Iterable[bytes]) -> list[Effect]:
     return effects_of([body for element in elements for body in decode_body(element)])
 
 
@@ -39,7 +44,7 @@ class CommitLog:
     def take_over(self, then: Outcome) -> list[Effect]:
         """Return the effects in the commit log. They are committed once `then` is called without an error."""
         self.post.roster.keyspace.looked = NOT_READ
-        found = effects_in(self._elements())
+        found = _decoded(self._elements())
         self._write(found, then, replaces=True)
         return found
 

@@ -7,6 +7,7 @@ begins with what the commit log has.
 
 from collections.abc import Callable, Collection, Container, Iterable, Mapping
 from functools import partial
+from itertools import filterfalse
 from math import inf
 from typing import TYPE_CHECKING, Any
 
@@ -14,6 +15,7 @@ from attrs import define, field
 
 from trio_dynomite.cluster.links.broadcast import Reply, gather
 from trio_dynomite.coordinator.locks.copies import WHOLE_VALUES
+from trio_dynomite.coordinator.locks.groups import is_group
 from trio_dynomite.coordinator.locks.messages import WINDOW, Effect, Outcome, bodies_of, level_on
 from trio_dynomite.coordinator.routing.term import Term
 from trio_dynomite.data.excerpts import OUTLINE, Extent
@@ -70,6 +72,8 @@ class KeyLock:
     """Whether the participant has no memory left."""
     refusal: bytes | None = None
     """The error, if the participant's storage can have no such key."""
+    found: bytes = b""
+    """The copy of a group (`groups.py`)."""
 
 
 @define(eq=False)
@@ -206,6 +210,8 @@ class Ledger:
         for key in run.keys:
             lock = self.locks[key]
             lock.used_s, lock.runs = now_s, lock.runs + 1
+            if lock.found:  # that is outdated now
+                lock.serves = 0
         self._note([(origin, effect) for effect in run.effects])
 
     def _note(self, effects: list[Effect]) -> None:
@@ -288,12 +294,13 @@ class Ledger:
         wanted = [key for key in asked if key not in self._leaving]
         self._urgent.update({key: None for key in wanted if self._lock(key).effects})
         locks = self.locks
-        for replica_set, keys in self._groups(
-            [key for key in wanted if not (locks[key].effects or locks[key].refusal)]
-        ):
-            self._acquire(replica_set, keys, number)
+        ready = [key for key in wanted if not (locks[key].effects or locks[key].refusal)]
+        # A participant grants a call as a whole, so none may have a key both alone and in a group.
+        for alike in (filterfalse(is_group, ready), filter(is_group, ready)):
+            for replica_set, keys in self._calls_for(alike):
+                self._acquire(replica_set, keys, number)
         due = [key for key in self._urgent if key in locks and locks[key].committed]
-        for replica_set, keys in self._groups(due):
+        for replica_set, keys in self._calls_for(due):
             self._apply(replica_set, keys)
         self._urgent = {key: None for key in self._urgent if key in locks and locks[key].effects}
         self._wanted, self._leaving = {}, set()
@@ -320,7 +327,7 @@ class Ledger:
             elif lock.serves > number and now_s - lock.since_s > _RENEW_S:
                 lock.serves = number
         for send, some in ((self._apply, due), (self._give_back, idle)):
-            for replica_set, keys in self._groups(some):
+            for replica_set, keys in self._calls_for(some):
                 self._in_waves += len(keys)
                 send(replica_set, keys, partial(self._wave_answered, len(keys)))
         if (
@@ -335,7 +342,7 @@ class Ledger:
     def _cleared(self, failure: bytes) -> None:
         self._has_failed |= bool(failure)
 
-    def _groups(self, keys: list[bytes]) -> list[tuple[ReplicaSet, list[bytes]]]:
+    def _calls_for(self, keys: Iterable[bytes]) -> list[tuple[ReplicaSet, list[bytes]]]:
         """Divide those of some keys that have no call under way into calls."""
         groups = self.post.by_replica_set([key for key in keys if not self.locks[key].is_busy])
         return [
@@ -406,7 +413,10 @@ class Ledger:
             serves = number if replica_set.remote or answer.is_full else inf
             for key, copy, extent in zip(keys, answer.copies, extents, strict=True):
                 lock = self.locks[key]
-                lock.serves = serves if self.copies.take(key, copy, extent) else 0
+                if is_group(key):
+                    lock.serves, lock.found = serves, copy.record or b""
+                else:
+                    lock.serves = serves if self.copies.take(key, copy, extent) else 0
                 lock.is_full, lock.is_awaited, lock.asked = answer.is_full, copy.is_awaited, number
                 lock.since_s = lock.used_s = self._now_s
 

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING
 from attrs import define, field
 
 from trio_dynomite.cluster.replication.batch import Batch
+from trio_dynomite.coordinator.locks.groups import is_group, keys_of, keys_of_all, look_up, on_single_keys
 from trio_dynomite.coordinator.locks.messages import bodies_of, effects_of, may_write
 from trio_dynomite.coordinator.locks.trails import Trails
 from trio_dynomite.coordinator.requests.internal_commands import PROBE
@@ -66,13 +67,14 @@ class Participant:
         store, prefix = self.post.roster.store, self.recalls.prefix
         if not store.capabilities.is_remote:
             return replica_set
-        names = [name for key in keys for name in (key, prefix + key) if not store.refusal([name])]
+        records = [*keys_of_all(keys), *[prefix + key for key in keys]]
+        names = [name for name in records if not store.refusal([name])]
         return replica_set if store.when_here(names, again) else None
 
     def _newer_fencing_token(self, call: LockKeys | UnlockKeys) -> bytes | None:
         """Return the fencing token of a lock that is newer than the call."""
         store, recalls = self.post.roster.store, self.recalls
-        names = [recalls.prefix + key for key in call.keys if key in recalls.locks]
+        names = [recalls.prefix + key for key in call.keys if key in recalls.written_s]
         newest: bytes = max(
             [store.get(store.hidden.records[name][0], name)[VALUE] for name in names] or [b""]
         )
@@ -99,34 +101,50 @@ class Participant:
         ):
             answer(newer)
             return
-        if store.refusal(call.keys):
-            answer(
-                LockedKeys(b"", False, [], {key: why for key in call.keys if (why := store.refusal([key]))})
-            )
+        keys = keys_of_all(call.keys)
+        if store.refusal(keys):
+            refusals = {name: why for name in call.keys if (why := store.refusal(keys_of(name)))}
+            answer(LockedKeys(b"", False, [], refusals))
+            return
+        if others := self._other_locks(call.keys, keys):
+            self.recalls.recall_some(others)
+            answer(None)
             return
         locked = LockedKeys(b"", self.disk.makes_no_room(), [])
 
         def change() -> None:
-            keyspace.evict_lost(call.keys)
+            keyspace.evict_lost(keys)
             inherited_until = (
                 replica_set.succession.ready_clock if self._may_get_late_writes(replica_set) else -1
             )
-            for key, kept, extent in zip_longest(call.keys, call.digests, call.extents):
-                slot = store.slot_of(key)
-                expire_before_lock(store, key, keyspace.now_ms)
-                locked.copies.append(self._copy(slot, key, kept, inherited_until, extent))
-                # A replica acknowledges an offer when it has this version: the transaction coordinator reads
-                # no other.
-                offer = mixed(store.digest_here(slot, key))
-                keyspace.add_effect(OFFER, slot, key, keyspace.clock.last >> NODE_BITS, offer, 0)
-                self._write_lock(slot, key, call.fencing_token)
+            for name, kept, extent in zip_longest(call.keys, call.digests, call.extents):
+                slot = store.slot_of(name)
+                if is_group(name):
+                    locked.copies.append(self._copy_of_group(slot, name))
+                else:
+                    expire_before_lock(store, name, keyspace.now_ms)
+                    locked.copies.append(self._copy(slot, name, kept, inherited_until, extent))
+                    # A replica acknowledges an offer when it has this version: the transaction coordinator
+                    # reads no other.
+                    offer = mixed(store.digest_here(slot, name))
+                    keyspace.add_effect(OFFER, slot, name, keyspace.clock.last >> NODE_BITS, offer, 0)
+                self._write_lock(slot, name, call.fencing_token)
             locked.stamp = pack(keyspace.clock.last)
 
         # Clients' caches drop the keys now, as on the other replicas: the effects come after the replies.
-        self.recalls.forwarder.on_read_elsewhere(PROBE, [b"", *call.keys])
+        self.recalls.forwarder.on_read_elsewhere(PROBE, [b"", *keys])
         self.post.write(
             replica_set, change, lambda failure: answer(None if failure else locked), for_all=True
         )
+
+    def _other_locks(self, names: list[bytes], keys: list[bytes]) -> list[bytes]:
+        """Return the locks that have some of these keys, and none of these names."""
+        locks, asked = self.recalls.locks, set(names)
+        return [*{name: None for key in keys for name in locks.get(key, ()) if name not in asked}]
+
+    def _copy_of_group(self, slot: int, name: bytes) -> Copy:
+        found = look_up(self.post.roster.keyspace, slot, name)
+        return Copy(found, b"", b"", is_inherited=False, is_awaited=False)
 
     def _copy(self, slot: int, key: bytes, kept: int, inherited_until: int, extent: Extent | None) -> Copy:
         """Describe a key for the transaction coordinator, which has the version with the digest `kept`.
@@ -169,13 +187,13 @@ class Participant:
         replica_set = self._replica_set(call.keys, answer, partial(self._apply, call, answer))
         if replica_set is None:
             return
-        replica, locks = self.post.roster.replica, self.recalls.locks
+        replica, locks = self.post.roster.replica, self.recalls.written_s
         if replica.store.health.has_unstored:  # the commit log must keep the effects: a crash would lose them
             answer(None)
             return
         applied = Applied([], [key for key in call.keys if key not in locks], self.disk.makes_no_room())
         batches = []
-        for body in self._of_this_home(call.bodies):
+        for body in self._to_merge(call):
             origin, effects = replica.store.read_effects(memoryview(body))
             applied.gaps += replica.merge_effects(origin, effects)
             batches.append(Batch(effects, origin=origin))
@@ -184,12 +202,14 @@ class Participant:
         else:
             answer(applied)
 
-    def _of_this_home(self, bodies: list[bytes]) -> list[bytes]:
-        """Leave out the effects on keys whose home has left: they were merged before a move, or a takeover
-        has superseded them."""
-        if (is_elsewhere := self.is_elsewhere) is None:
-            return bodies
-        return bodies_of([effect for effect in effects_of(bodies) if not is_elsewhere(effect[1][2])])
+    def _to_merge(self, call: Apply) -> list[bytes]:
+        """Return the effects on single keys. Leave out the keys whose home has left: they were merged before
+        a move, or a takeover has superseded them."""
+        is_elsewhere = self.is_elsewhere
+        if is_elsewhere is None and not any(map(is_group, call.keys)):
+            return call.bodies
+        effects = on_single_keys(effects_of(call.bodies))
+        return bodies_of([one for one in effects if is_elsewhere is None or not is_elsewhere(one[1][2])])
 
     def _take_back(self, call: UnlockKeys, answer: Reply) -> None:
         replica_set = self._replica_set(call.keys, answer, partial(self._take_back, call, answer))

@@ -18,6 +18,7 @@ from attrs import define, field
 
 from trio_dynomite.cluster.links.link import NO_LANE
 from trio_dynomite.coordinator.forwarding.group import Group
+from trio_dynomite.coordinator.locks.groups import is_group, keys_of
 from trio_dynomite.coordinator.locks.messages import WINDOW
 from trio_dynomite.coordinator.requests.request import options_of
 from trio_dynomite.data.databases import hidden_prefix
@@ -63,19 +64,21 @@ class Recalls:
     post: Post
     forwarder: Forwarder
     freezes: Freezes
-    locks: dict[bytes, float] = field(init=False)
-    """For each locked key, when its lock was last written here."""
+    locks: dict[bytes, tuple[bytes, ...]] = field(init=False)
+    """For each locked key, the names of its locks: the key itself, or a group. All but one are outdated."""
+    written_s: dict[bytes, float] = field(factory=dict)
+    """For the name of each lock, when that was last written here."""
     prefix: bytes = field(init=False)
-    """Precedes a key in the name of its lock."""
+    """Precedes the name of a lock in that of its record."""
     _awaited: dict[bytes, int] = field(factory=dict)
     """For each key, how many waits have it."""
     _watched: Watched = field(init=False)
     _waits: dict[ReplicaSet, list[Wait]] = field(factory=dict)
     _recalling: set[ReplicaSet] = field(factory=set)
     _returned: dict[bytes, float] = field(factory=dict)
-    """For keys whose locks have ended lately, when that was; the oldest first."""
+    """For keys whose locks have ended lately, when that was."""
     _strays: list[bytes] = field(factory=list)
-    """The keys of old locks, of which the next ticks remind the transaction coordinator."""
+    """The names of old locks, of which the next ticks remind the transaction coordinator."""
     _is_reminding: bool = False
     _is_waking: bool = False
     _next_s: float = 0.0
@@ -88,18 +91,34 @@ class Recalls:
         for name in store.hidden.records:
             self._changed(name, True)
 
-    def _changed(self, name: bytes, has_value: bool) -> None:
-        if not name.startswith(self.prefix) or name == self.post.commit_log:
+    def _changed(self, record: bytes, has_value: bool) -> None:
+        if not record.startswith(self.prefix) or record == self.post.commit_log:
             return
-        key, now_s = name[len(self.prefix) :], self.post.roster.turn.mono_s
-        if self.locks.pop(key, None) is not None:
-            self._watched.unmark((key,))
+        name = record.removeprefix(self.prefix)
         if has_value:
-            self.locks[key] = now_s
-            self._watched.mark((key,))
-        elif not self.post.table.of_key(key).is_ready:
-            self._returned.pop(key, None)
-            self._returned[key] = now_s
+            self._begin(name)
+        else:
+            self._end(name)
+
+    def _begin(self, name: bytes) -> None:
+        keys, locks, store = keys_of(name), self.locks, self.post.roster.store
+        if name not in self.written_s:
+            for key in keys:
+                locks[key] = (*locks.get(key, ()), name)
+            self._watched.mark(keys)
+        self.written_s[name] = self.post.roster.turn.mono_s
+        if is_group(name) and store.written is not None:
+            store.written.extend(keys)  # for clients' caches, as the offer beside a single lock does
+
+    def _end(self, name: bytes) -> None:
+        keys, locks, now_s = keys_of(name), self.locks, self.post.roster.turn.mono_s
+        del self.written_s[name]
+        for key in keys:
+            if len(names := locks.pop(key)) > 1:
+                locks[key] = tuple([other for other in names if other != name])
+        self._watched.unmark(keys)
+        if not self.post.table.of_key(name).is_ready:
+            self._returned.update(dict.fromkeys(keys, now_s))
 
     def locked_among(self, peer: Peer, questions: Sequence[bytes | list[bytes]]) -> list[int]:
         """Return the places of the questions whose digests must not confirm what `peer` has read.
@@ -241,24 +260,25 @@ class Recalls:
     def recall(self, keys: Iterable[bytes], then: Callable[[], None]) -> None:
         """Have the transaction coordinator return keys, with all effects committed so far. `then` is called
         afterwards, or a moment after this has failed. The keys may be locked again by then."""
-        self._call(Recall([*dict.fromkeys(keys)]), then, then)
+        names = {name: None for key in keys for name in self.locks.get(key, (key,))}
+        self._call(Recall([*names]), then, then)
 
     def recall_many(
         self,
-        keys: list[bytes],
+        names: list[bytes],
         served: Callable[[], None],
         failed: Callable[[], None],
         *,
         only_changed: bool = False,
     ) -> None:
-        """Like `recall`, a window at a time. `only_changed`: as in `Recall`."""
+        """Recall locks, a window at a time. `only_changed`: as in `Recall`."""
         size = 10 * WINDOW if only_changed else WINDOW  # most of them stay
-        rest = partial(self.recall_many, keys[size:], served, failed, only_changed=only_changed)
-        self._call(Recall(keys[:size], only_changed), rest if len(keys) > size else served, failed)
+        rest = partial(self.recall_many, names[size:], served, failed, only_changed=only_changed)
+        self._call(Recall(names[:size], only_changed), rest if len(names) > size else served, failed)
 
-    def recall_some(self, keys: list[bytes]) -> None:
-        """Recall one window of keys, for a request that asks again."""
-        self.recall(keys[:WINDOW], lambda: None)
+    def recall_some(self, names: list[bytes]) -> None:
+        """Recall one window of locks, for a request that asks again."""
+        self.recall_many(names[:WINDOW], lambda: None, lambda: None)
 
     def _call(self, call: Recall, served: Callable[[], None], failed: Callable[[], None]) -> None:
         def answered(answer: Any) -> None:
@@ -270,9 +290,9 @@ class Recalls:
         self.post.call(self.post.table.of_key(self.post.commit_log), call, answered)
 
     def between(self, first: int, last: int) -> list[bytes]:
-        """Return the locked keys in the slots `first` to `last`."""
+        """Return the names of the locks in the slots `first` to `last`."""
         records, prefix = self.post.roster.store.hidden.records, self.prefix
-        return [key for key in self.locks if first <= records[prefix + key][0] <= last]
+        return [name for name in self.written_s if first <= records[prefix + name][0] <= last]
 
     @property
     def is_busy(self) -> bool:
@@ -289,11 +309,11 @@ class Recalls:
             oldest_s = now_s - 2 * self.post.deadlines.patience_s
             self._returned = {key: since_s for key, since_s in returned.items() if since_s > oldest_s}
             if not self._strays:
-                self._strays = [key for key, at_s in self.locks.items() if now_s - at_s > _STRAY_S]
+                self._strays = [name for name, at_s in self.written_s.items() if now_s - at_s > _STRAY_S]
         if self._strays and not self._is_reminding:
             some, self._strays = self._strays[-WINDOW:], self._strays[:-WINDOW]
             of_key = self.post.table.of_key
-            if strays := [key for key in some if key in self.locks and of_key(key).is_ready]:
+            if strays := [name for name in some if name in self.written_s and of_key(name).is_ready]:
                 self._is_reminding = True
                 self.recall_many(strays, self._reminded, self._reminded, only_changed=True)
 

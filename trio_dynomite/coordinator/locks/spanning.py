@@ -31,7 +31,7 @@ from attrs import define, field
 from trio_dynomite.cluster.replication.batch import is_unknown, nothing_done
 from trio_dynomite.commands.spec import CommandSpec, Gather, Routing
 from trio_dynomite.coordinator.forwarding.forward import Forward
-from trio_dynomite.coordinator.locks.txn_coordinator import NOT_LOCKED
+from trio_dynomite.coordinator.locks.job import NOT_LOCKED
 from trio_dynomite.coordinator.multi_key import atomic, scatter
 from trio_dynomite.coordinator.multi_key.gather import compare_found
 from trio_dynomite.coordinator.replication.tail import RACKS

@@ -14,23 +14,22 @@ of a script come further and further, while a backlog advances, and while a part
 """
 
 from collections import deque
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from functools import partial
 from itertools import islice
-from math import inf
 from typing import TYPE_CHECKING
 
 from attrs import define, evolve, field
 
-from trio_dynomite.cluster.links.acceptor import Answer
-from trio_dynomite.cluster.links.clocks import PROMPT_S
 from trio_dynomite.cluster.replication.batch import nothing_done
 from trio_dynomite.coordinator.limits.eviction import refusal_when_full
 from trio_dynomite.coordinator.locks.commit_log import CommitLog
 from trio_dynomite.coordinator.locks.copies import SAMPLE, Copies, Draw, Run
+from trio_dynomite.coordinator.locks.groups import is_for_groups, keys_of_all, names_of_groups, run_on_groups
+from trio_dynomite.coordinator.locks.job import NOT_LOCKED, Job
 from trio_dynomite.coordinator.locks.ledger import Ledger
 from trio_dynomite.coordinator.locks.messages import WINDOW, level_on, may_write
-from trio_dynomite.coordinator.locks.search import Search, StandIns
+from trio_dynomite.coordinator.locks.search import Search
 from trio_dynomite.coordinator.requests.internal_commands import (
     BEHIND,
     KEYS_MAX,
@@ -38,16 +37,16 @@ from trio_dynomite.coordinator.requests.internal_commands import (
     inner_of,
     note_passed,
 )
-from trio_dynomite.coordinator.requests.request import Request, over_limit
+from trio_dynomite.coordinator.requests.request import over_limit
 from trio_dynomite.coordinator.requests.request_id import UNDONE
 from trio_dynomite.coordinator.requests.safe_levels import compare_keys
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.calls import Recall, Source
 from trio_dynomite.protocol.replies import error
+from trio_dynomite.topology.partitioner import SLOTS
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.links.broadcast import Reply
-    from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.cluster.replication.batch import Waiter
     from trio_dynomite.commands.spec import CommandSpec
     from trio_dynomite.coordinator.limits.full_disk import FullDisk
@@ -58,20 +57,11 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.requests.router import Router
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
-    from trio_dynomite.data.excerpts import Extent
 
-NOT_LOCKED = nothing_done("the keys could not be borrowed from their primaries in time")
 _TOO_MANY = error(
     f"ERR a script or transaction can borrow {KEYS_MAX} keys, and this one needs more; nothing was written."
     " Divide it into smaller ones"
 )
-_ADVICE = "pass the keys in KEYS, give them one hash tag, or divide the work"
-_TOO_LONG = nothing_done(f"borrowing the keys takes too long; {_ADVICE}")
-_KEEPS_FINDING = nothing_done(f"the script uses other undeclared keys each time that it runs; {_ADVICE}")
-_TRIALS_MANY = 10
-"""A request that ends after this many trials has not just waited for a participant."""
-_ROUNDS_MAX = 20
-"""A request has at most so many times the timeouts of a request and a script: it may find keys forever."""
 _RECALL_S, _RECALL_CALLS = 0.1, 5
 """A recall waits this long for earlier requests, whose other keys may have no primary; or for the time of
 this many calls. A request may need three to get a key back, and must keep its others meanwhile."""
@@ -85,170 +75,6 @@ _FORESEEN_MAX = 6
 those of the requests before it. A try costs a fifth of the round of locks that it may save."""
 _WINDOWS = 4
 """The oldest collecting request has so many windows under way, so that its participants need not wait."""
-_SLOW_SHARE = 1 / 8
-"""A request is slow after this share of the request timeout. A failover may have taken half of it before."""
-
-
-@define(eq=False)
-class Job(Request):
-    """A request that waits at the transaction coordinator."""
-
-    number: int = field(kw_only=True)
-    keys: dict[bytes, None] = field(kw_only=True)
-    """The keys that it has declared, and those that its trials have found."""
-    post: Post = field(kw_only=True)
-    extents: dict[bytes, Extent] = field(factory=dict)
-    """For the keys of which excerpts are enough, how much it needs."""
-    name: bytes = b""
-    after: bytes = b""
-    """The name of its client's request that must run first."""
-    origin: int = 0
-    """The id of its client's node."""
-    origin_until_ms: float = inf
-    """The deadline that its client has set, by that node's clock."""
-    draw: Draw | None = None
-    search: Search | None = None
-    """Like `draw`, from its second trial on."""
-    trials: int = 0
-    foreseen: int = 0
-    """Its trials behind those of earlier requests."""
-    since_s: float = 0.0
-    is_extended: bool = False
-    """Whether it has outlasted its first deadline."""
-    asked: list[bytes] = field(factory=list)
-    """While it collects keys, those of the window that it still lacks."""
-    missing: list[bytes] = field(factory=list)
-    """Those for later windows."""
-    collections: int = 0
-
-    @property
-    def is_unheard(self) -> bool:
-        """Whether the connection to its client's node has ended."""
-        return isinstance(self.waiter, Answer) and self.waiter.acceptor.is_closed
-
-    @property
-    def _sender(self) -> Peer | None:
-        return self.waiter.acceptor.peer if isinstance(self.waiter, Answer) else None
-
-    @property
-    def _last_ms(self) -> float:
-        """The time by this node's clock beyond which its first deadline is not extended.
-
-        If another node has passed it on, its client's node may not hear that this one is busy."""
-        sender, turn = self._sender, self.post.roster.turn
-        if sender is None:
-            return self.until_ms
-        if sender.node.id != self.origin:
-            return -inf
-        latest_ms = sender.clock.at(turn.mono_s + PROMPT_S)  # a reading may have been under way so long
-        return turn.steady_ms + self.origin_until_ms - latest_ms
-
-    @property
-    def is_awaited(self) -> bool:
-        """Whether its client cannot have got `UNKNOWN` or given up, so that it may run.
-
-        The client's node waits beyond the first deadline only while it hears that this node is busy."""
-        roster, sender = self.post.roster, self._sender
-        now_s = max(roster.turn.mono_s, roster.busy.busy_s)  # this turn may have been long
-        if sender is None or (not self.is_extended and now_s < self.deadline_s):
-            return True
-        is_in_time = roster.turn.steady_ms + 1000 * (now_s - roster.turn.mono_s) < self._last_ms
-        return is_in_time and now_s < sender.presence.heard_busy_s + self.post.deadlines.request_timeout_s
-
-    @property
-    def may_move(self) -> bool:
-        """Whether it may go to a new transaction coordinator, which would take its deadline for the first."""
-        return not self.is_extended or self._sender is None
-
-    def look_at_sender(self) -> None:
-        """Keep the link to its client's node. End the request if that is silent and may have given up."""
-        if (sender := self._sender) is None:
-            return
-        sender.use()
-        heard_s = sender.presence.since_s if sender.link is None else sender.link.heard_s
-        is_silent = self.post.roster.turn.mono_s - heard_s > self.post.deadlines.patience_s / 2
-        if (is_silent or not sender.is_up) and not self.is_awaited:
-            self.done(NOT_LOCKED)
-
-    @property
-    def is_collecting(self) -> bool:
-        """Whether it locks very many keys."""
-        return bool(self.asked or self.missing)
-
-    def advanced(self) -> None:
-        """Have deadlines extended if it is slow: it needs more time, or the requests behind it do."""
-        if self.post.roster.turn.mono_s - self.since_s > _SLOW_SHARE * self.post.deadlines.patience_s:
-            self.post.note_progress(self.since_s)
-
-    def holds_on(self, keys: Iterable[bytes], since_s: float) -> bool:
-        """Whether it was set back, has had a trial since that time, and would lose one of these keys."""
-        search = self.search
-        is_finding = search is not None and search.is_set_back and search.tried_s > since_s
-        return is_finding and not self.keys.keys().isdisjoint(keys)
-
-    def stand_ins(self, ledger: Ledger) -> StandIns | None:
-        """Return those for its next run. Wrong guesses must not use up the keys that it may lock."""
-        if self.search is None:
-            return None
-        return self.search.stand_ins(
-            partial(ledger.lacking, number=self.number), (KEYS_MAX - len(self.keys)) // 2
-        )
-
-    def add_keys(self, keys: Iterable[bytes], known: int) -> bool:
-        """Add the keys of a run, before which it had `known` keys. Return whether it has all of them now.
-
-        A trial that finds too many proves nothing, since a search may end at a key that counted as absent.
-        So only the first of them are added, until it has all that it may lock. They double its keys at
-        most, and leave room for those that it needs after the search."""
-        new = [key for key in keys if key not in self.keys]
-        is_cut = known < KEYS_MAX < len(self.keys) + len(new)
-        if is_cut:
-            more = max(SAMPLE.start, min(known, (KEYS_MAX - known) // 2))
-            del new[max(0, min(KEYS_MAX, known + more) - len(self.keys)) :]
-        self.keys |= dict.fromkeys(new)
-        return not is_cut
-
-    def _lacking(self, ledger: Ledger, keys: Iterable[bytes]) -> list[bytes]:
-        return ledger.lacking(keys, self.number, self.extents)
-
-    def acquire(self, ledger: Ledger) -> list[bytes]:
-        """Lock the keys that it lacks, or begin to collect them. Return the first ones."""
-        lacking = self._lacking(ledger, self.keys)
-        if len(lacking) > WINDOW:
-            self.collections += not self.is_collecting
-            self.asked, self.missing = [], self.post.in_order_of_slots(lacking)
-            return lacking[:WINDOW]
-        ledger.want(lacking, self.extents)
-        return lacking
-
-    def collect(self, ledger: Ledger, window: int) -> None:
-        """Ask for more keys when half of the window has come, so that calls stay large."""
-        asked = self._lacking(ledger, self.asked)
-        if len(asked) < len(self.asked) or not self.asked:
-            self.post.note_progress(self.since_s)
-        while self.missing and len(asked) <= window // 2:
-            room = window - len(asked)
-            asked += self._lacking(ledger, self.missing[:room])
-            del self.missing[:room]
-        self.asked = asked
-        ledger.want(asked, self.extents)
-
-    def expire(self) -> None:
-        """Answer with an error: it has not run.
-
-        After long work here, such as its own trial, its client's node waits longer."""
-        deadlines, turn = self.post.deadlines, self.post.roster.turn
-        if not self.is_waiting or turn.mono_s < self.deadline_s:
-            return
-        round_s = deadlines.request_timeout_s + self.post.roster.keyspace.scripts.time_max_s
-        if turn.mono_s > self.since_s + _ROUNDS_MAX * round_s:
-            self.done(_TOO_LONG)
-        elif not self.is_unheard and (later_s := deadlines.extend_for_self(self, self._last_ms, turn)):
-            self.deadline_s, self.is_extended = later_s, True
-        elif self.trials >= _TRIALS_MANY and self.search and self.search.is_set_back:
-            self.done(_KEEPS_FINDING)
-        else:
-            self.done(NOT_LOCKED)
 
 
 @define(eq=False)
@@ -290,8 +116,8 @@ class TxnCoordinator:
     _frozen: set[bytes] = field(factory=set)
     """The names of the requests that wait for the end of a freeze."""
     _numbers: int = 0
-    _window: int = WINDOW
-    """The share of each request that collects keys."""
+    _collecting: int = 0
+    """How many requests have collected keys in the last turn."""
     _is_woken: bool = False
 
     def __attrs_post_init__(self) -> None:
@@ -310,7 +136,8 @@ class TxnCoordinator:
         if len(keys) > KEYS_MAX:
             return _TOO_MANY
         level = caller.write_level if inner.write else caller.read_level
-        if (refusal := over_limit(self.load, caller) or self._why_not(keys, level)) is not None:
+        groups = self._groups_of(inner, keys)
+        if (refusal := over_limit(self.load, caller) or self._why_not(groups or keys, level)) is not None:
             return refusal
         # Its primaries may be no better off, and would leave it without locks until its deadline.
         if self.post.roster.store.health.failure and (refusal := self.disk.refusal(inner, inner_args)):
@@ -321,7 +148,11 @@ class TxnCoordinator:
         job.origin, job.origin_until_ms = int(origin), float(until_ms)
         job.write_level, deadlines, turn = level, self.post.deadlines, self.router.turn
         job.deadline_s = deadlines.within(job.until_ms, turn, job.deadline_s)
-        job.since_s, job.extents = turn.mono_s, extents_of(inner, inner_args)
+        job.since_s = turn.mono_s
+        if groups:
+            job.keys, job.grouped = dict.fromkeys(groups), frozenset(keys)
+        else:
+            job.extents = extents_of(inner, inner_args)
         job.begin(self.load, deadlines, turn.mono_s)
         if self.freezes.has_any(keys) or job.after in self._frozen:
             self._frozen.add(job.name)
@@ -330,10 +161,16 @@ class TxnCoordinator:
             self._add(job)
         return None
 
+    def _groups_of(self, spec: CommandSpec, keys: Collection[bytes]) -> list[bytes]:
+        """Return the names of a request's groups; none if it locks each key."""
+        partitioner = self.post.table.ring.partitioner
+        may_group = partitioner.name == SLOTS and self.post.roster.types.may_group_locks
+        return names_of_groups(keys, partitioner.slot) if may_group and is_for_groups(spec, len(keys)) else []
+
     def _add(self, job: Job) -> None:
         self._frozen.discard(job.name)
         self._queue.append(job)
-        if self.ledger is not None and len(job.keys) <= WINDOW:
+        if self.ledger is not None and len(job.keys) <= WINDOW and not job.grouped:
             self.ledger.expect(job.keys, job.extents)
         self.wake()
 
@@ -435,17 +272,24 @@ class TxnCoordinator:
         behind, names, collecting = set[bytes](), set[bytes](), list[Job]()
         done: list[tuple[Waiter, Job, Run]] = []
         searching: list[Job] = []
+        with_groups: Job | None = None
         while queue:
             if not self._still_waits(one := queue.popleft()):
                 continue
+            if isinstance(one, Job) and with_groups is not None and one.must_leave_to(with_groups):
+                names.add(one.name)
+                self._queue.append(one)
+                continue
             if isinstance(one, Job):
-                is_first = not one.is_collecting and one.after not in names and behind.isdisjoint(one.keys)
+                is_next = not one.is_collecting and one.after not in names
+                is_first = is_next and behind.isdisjoint(one.real_keys)
                 is_over = is_first and one.is_awaited and self._run(ledger, one, queue, done)
-                # Repeats of the oldest must not slow it.
-                window = self._window if collecting else _WINDOWS * WINDOW
-                is_over = is_over or (one.is_collecting and self._collect(ledger, one, window))
+                is_oldest = not collecting
+                is_over = is_over or (one.is_collecting and self._collect(ledger, one, is_oldest=is_oldest))
                 if not is_over:
                     names.add(one.name)
+                    if one.grouped:
+                        with_groups = one
                     if not (is_first or one.is_collecting):
                         ledger.widen(one.extents)
                     if one.search is not None:
@@ -464,7 +308,7 @@ class TxnCoordinator:
                 behind.update(one.keys)
         if done or ledger.has_news:
             self._commit(ledger, done)
-        self._window = WINDOW // (len(collecting) or 1) or 1
+        self._collecting = len(collecting)
         ledger.call_participants(self._numbers, behind, Collected(collecting) if collecting else ())
 
     def _commit(self, ledger: Ledger, done: list[tuple[Waiter, Job, Run]]) -> None:
@@ -493,9 +337,11 @@ class TxnCoordinator:
         is_held = any([job.holds_on(recall.keys, now_s - recall_s) for job in searching])
         return not is_held or waited_s > _SEARCH_SHARE * patience_s
 
-    def _collect(self, ledger: Ledger, job: Job, window: int) -> bool:
-        """Lock the next keys of a request that lacks very many. Return whether it is refused."""
-        job.collect(ledger, window)
+    def _collect(self, ledger: Ledger, job: Job, *, is_oldest: bool) -> bool:
+        """Lock the next keys of a request that lacks very many. Return whether it is refused.
+
+        The later ones share a window, so that a client's repeats do not slow the oldest."""
+        job.collect(ledger, _WINDOWS * WINDOW if is_oldest else WINDOW // (self._collecting or 1) or 1)
         if not job.is_collecting:
             self.wake()
         elif (refusal := ledger.refusal(job.asked)) is not None:
@@ -509,7 +355,7 @@ class TxnCoordinator:
         if job.after and job.after not in self.router.keyspace.passed:
             job.done(BEHIND)
             return True
-        if (elsewhere := self.post.executor.why_elsewhere) and (refusal := elsewhere(job.keys)) is not None:
+        if (elsewhere := self.post.executor.why_elsewhere) and (refusal := elsewhere(job.real_keys)):
             job.done(refusal)
             return True
         lacking = job.acquire(ledger)
@@ -519,7 +365,7 @@ class TxnCoordinator:
                 job.done(refusal)
             return refusal is not None
         spec, args = inner_of(job.args[1:])
-        eviction, is_full = self.disk.eviction, ledger.is_full(job.keys)
+        is_full = ledger.is_full(job.keys)
         if self.post.roster.store.health.failure is not None:
             refusal = self.disk.refusal(spec, args)
         else:
@@ -528,6 +374,35 @@ class TxnCoordinator:
         if refusal is not None:
             job.done(refusal)
             return True
+        if job.grouped:
+            copies = {name: ledger.locks[name].found for name in job.keys}
+            run: Run | bytes | None = run_on_groups(self.router.keyspace, spec, args, copies)
+        else:
+            self.disk.eviction.participants_are_full = is_full
+            run = self._run_on_copies(ledger, job, (spec, args), later)
+            self.disk.eviction.participants_are_full = None
+        if run is None:
+            return not job.is_waiting
+        if isinstance(run, bytes):
+            job.done(run)
+            return True
+        ledger.add(run)
+        note_passed(self.router.keyspace, job.name)
+        done.append((job.wait(), job, run))
+        self._stay_alive(job)
+        job.advanced()
+        # Its deadline keeps this object for a while.
+        job.args, job.keys, job.grouped, job.extents = [], {}, frozenset(), {}
+        return True
+
+    def _run_on_copies(
+        self,
+        ledger: Ledger,
+        job: Job,
+        request: tuple[CommandSpec, list[bytes]],
+        later: Iterable[Job | Recalled],
+    ) -> Run | bytes | None:
+        """Run a request on the copies of its keys. None: that was a trial."""
 
         def are_locked(keys: Iterable[bytes]) -> bool:
             has_all = job.add_keys(keys, known)
@@ -536,10 +411,9 @@ class TxnCoordinator:
             return (is_as_before or (len(job.keys) <= KEYS_MAX and not job.acquire(ledger))) and has_all
 
         known, look_ahead = len(job.keys), partial(self._look_ahead, ledger, job, later)
-        eviction.participants_are_full = is_full
         is_small, stand_ins = known < SAMPLE.start, job.stand_ins(ledger)
         run = ledger.copies.run(
-            (spec, args),
+            request,
             job.resp,
             job.draw,
             are_locked,
@@ -550,21 +424,10 @@ class TxnCoordinator:
         )
         if run is None:
             run = self._run_at_earlier_time(ledger, job, known)
-        eviction.participants_are_full = None
         self._stay_alive(job)
         if run is None:
             self._tried(job, stand_ins.depth if stand_ins else None)
-            return not job.is_waiting
-        if isinstance(run, bytes):
-            job.done(run)
-            return True
-        ledger.add(run)
-        note_passed(self.router.keyspace, job.name)
-        done.append((job.wait(), job, run))
-        self._stay_alive(job)
-        job.advanced()
-        job.args, job.keys, job.extents = [], {}, {}  # its deadline keeps this object for a while
-        return True
+        return run
 
     def _run_at_earlier_time(self, ledger: Ledger, job: Job, known: int) -> Run | bytes | None:
         """Run a script again whose keys may depend on the time: at the present, it might always lack some."""
@@ -599,7 +462,7 @@ class TxnCoordinator:
             return
         keys, names = set(tried.keys), {tried.name}
         for job in islice(later, _AHEAD):
-            if isinstance(job, Recalled) or not job.is_waiting or job.is_collecting:
+            if isinstance(job, Recalled) or not job.is_waiting or job.is_collecting or job.grouped:
                 continue
             if keys.isdisjoint(job.keys) and job.after not in names:
                 continue
@@ -653,7 +516,7 @@ class TxnCoordinator:
             waiter = self.messages.announcer(messages, run.reply).before(waiter)
         # Other datacenters know no locks of this one, so their reads need a majority with the effects.
         if run.keys and (everywhere or (level and run.effects and self._replica_set.remote)):
-            self._compare(waiter, level, run.reply, list(run.keys))
+            self._compare(waiter, level, run.reply, keys_of_all(run.keys))
         else:
             waiter.done(run.reply)
 

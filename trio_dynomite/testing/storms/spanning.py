@@ -3,6 +3,7 @@
 import json
 from collections.abc import Callable
 from functools import partial
+from math import inf
 from typing import Any, ClassVar
 
 from attrs import define, field
@@ -11,7 +12,7 @@ from trio_dynomite.config.settings import Settings
 from trio_dynomite.data.databases import commit_log_of
 from trio_dynomite.testing.contents import parsed
 from trio_dynomite.testing.layouts import layout
-from trio_dynomite.testing.replies import Result, result_of
+from trio_dynomite.testing.replies import Request, Result, result_of
 from trio_dynomite.testing.storms.growing import GrowingStorm
 from trio_dynomite.testing.storms.shared import Shared
 from trio_dynomite.testing.storms.transacting import (
@@ -143,7 +144,60 @@ class Feeds(Group):
         return f"has the entries {held}" if len(entries) > 1 else None
 
 
-CHECKERS: tuple[type[Shared], ...] = (Appends, Bank, Dispatched, Accounts, Texts, Alike, Priorities, Feeds)
+@define(eq=False)
+class Crowd(Alike):
+    """So many keys that a small ring locks them in groups, except in a transaction.
+
+    Single keys are read, too, and no read may miss a write that was acknowledged before it."""
+
+    times: list[tuple[bytes | None, float, list[float]]] = field(factory=lambda: [(None, -inf, [-inf])])
+    """For each write, its value, when it was sent, and when it was acknowledged, if it was."""
+
+    @property
+    def keys(self) -> list[bytes]:
+        """The keys. Pairs of them share a slot."""
+        return [b"%b:{%b:%d}%d" % (self.key, self.key, number % 3, number) for number in range(6)]
+
+    def act(self, name: str) -> None:
+        """Change all keys, and have two nodes read meanwhile."""
+        rng, value = self.workload.rng, b"%d" % next(self.numbers)
+        keys = rng.choice([self.keys, self.keys[::-1]])  # the groups get other names
+        mset = [b"MSET", *[word for key in keys for word in (key, value)]]
+        deletion = [b"DEL", *keys]
+        request: Request = rng.choice([mset, mset, [[b"SET", key, value] for key in keys], deletion])
+        acknowledged: list[float] = []
+        self.times.append((None if request is deletion else value, self._now_s, acknowledged))
+        self._ask(name, request, lambda found: acknowledged.append(self._now_s))
+        for reader in rng.choices(self.nodes, k=2):
+            self.soon(partial(self._read, reader, rng.choice([keys, [rng.choice(keys)]])))
+
+    @property
+    def _now_s(self) -> float:
+        return self.workload.simulation.timeline.now_s
+
+    def _read(self, name: str, keys: list[bytes]) -> None:
+        since_s = self._now_s
+
+        def read(found: list[bytes | None]) -> None:
+            if self._was_replaced(found[0], since_s):
+                self.workload.fault(f"{name} has read the old value {found[0]!r} of {keys}")
+
+        self._ask(name, [b"MGET", *keys], read)
+
+    def _was_replaced(self, value: bytes | None, by_s: float) -> bool:
+        """Whether all writes of a value had ended before another began that was acknowledged by that time."""
+        last_s = max([sent_s for _, sent_s, acknowledged in self.times if min(acknowledged or [inf]) < by_s])
+        return all([min(ends or [inf]) < last_s for written, _, ends in self.times if written == value])
+
+    def verdict(self, held: Any) -> str | None:
+        """Check that all keys have the last value."""
+        is_old = any([self._was_replaced(value, inf) for value in held.values()])
+        return f"has the old values {held}" if is_old else super().verdict(held)
+
+
+CHECKERS: tuple[type[Shared], ...] = (
+    *(Appends, Bank, Dispatched, Accounts, Texts, Alike, Priorities, Feeds, Crowd),
+)
 
 
 def start_clients(workload: Workload, nodes: list[str]) -> None:

@@ -132,9 +132,11 @@ class Alike(Group):
                 partial(self._ask, reader, [rng.choice((b"MGET", b"MGET", b"EXISTS", b"TOUCH")), *keys])
             )
 
-    def _ask(self, name: str, request: Request) -> None:
+    def _ask(self, name: str, request: Request, then: Callable[[Any], None] = lambda found: None) -> None:
         def replied(reply: bytes) -> None:
-            found = parsed(reply) if result_of(reply) is Result.DONE else None
+            if result_of(reply) is not Result.DONE:
+                return
+            then(found := parsed(reply))
             is_part = found not in (0, len(self.keys)) if isinstance(found, int) else False
             if is_part or (isinstance(found, list) and len(set(found)) > 1):
                 self.workload.fault(f"{name} answered {request} with {found}, a part of a write")

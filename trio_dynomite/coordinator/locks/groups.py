@@ -1,0 +1,149 @@
+"""Group locks: a large MSET, DEL or UNLINK takes one lock for the keys of a slot, and needs no copies.
+
+The **name** of a group lists its keys, behind a hash tag of their slot. So its lock moves with these keys,
+and the ledger and the commit log treat the name like a key. Its copy says only which keys exist, and its one
+effect has the new values of all. A participant grants no lock on a key that a lock of another name has.
+"""
+
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from enum import IntEnum
+from functools import partial
+from itertools import batched
+from typing import TYPE_CHECKING, cast
+
+from attrs import define, field
+
+from trio_dynomite.commands.spec import CommandSpec, Routing
+from trio_dynomite.coordinator.locks.copies import Run
+from trio_dynomite.data.databases import prefix_of
+from trio_dynomite.data.effect import PUT
+from trio_dynomite.data.stamp import NODE_BITS
+from trio_dynomite.protocol.frames import decode_body, encode_body
+from trio_dynomite.storage.expiry import expire_before_lock
+from trio_dynomite.topology.partitioner import SLOT_COUNT, tag_of
+
+if TYPE_CHECKING:
+    from trio_dynomite.commands.keyspace import Keyspace
+    from trio_dynomite.coordinator.locks.messages import Effect
+    from trio_dynomite.storage.keyspace import StoreKeyspace
+
+_PREFIX = prefix_of(0) + b"{"
+"""No name of a key begins so (`data/databases.py`)."""
+_KEYS_MAX = 16
+"""The size of a group. More would make long turns if many keys have one hash tag."""
+_SLOTS_A_KEY = 16
+"""With fewer keys, hardly any share a slot, and single locks can serve the next request, too."""
+
+
+class Found(IntEnum):
+    """What a participant has at a key."""
+
+    NOTHING = 0
+    VALUE = 1
+    DEAD = 2
+    """A tombstone or an expired value. Most replicas may lack that, so a deletion is written again."""
+
+
+def is_for_groups(spec: CommandSpec, keys: int) -> bool:
+    """Whether a request on so many keys is worth groups, and needs no more than they tell."""
+    is_blind = spec.routing in (Routing.SUM, Routing.SCATTER) and spec.write and not spec.builds
+    return is_blind and keys * _SLOTS_A_KEY > SLOT_COUNT
+
+
+def names_of_groups(keys: Iterable[bytes], slot_of: Callable[[bytes], int]) -> list[bytes]:
+    """Divide different keys into groups. The partitioner must be that of Redis Cluster."""
+    by_slot: dict[int, list[bytes]] = {}
+    for key in keys:
+        by_slot.setdefault(slot_of(key), []).append(key)
+    return [
+        _PREFIX + tag_of(slot) + b"}" + encode_body(group)
+        for slot, some in by_slot.items()
+        for group in batched(some, _KEYS_MAX, strict=False)
+    ]
+
+
+def is_group(name: bytes) -> bool:
+    """Whether the name of a lock is that of a group, and not a key."""
+    return name.startswith(_PREFIX)
+
+
+def keys_of(name: bytes) -> list[bytes]:
+    """Return the keys that a lock has."""
+    if not is_group(name):
+        return [name]
+    keys: list[bytes] = decode_body(name[name.index(b"}", len(_PREFIX)) + 1 :])
+    return keys
+
+
+def keys_of_all(names: Iterable[bytes]) -> list[bytes]:
+    """Return the keys that some locks have."""
+    return [key for name in names for key in keys_of(name)]
+
+
+def look_up(keyspace: StoreKeyspace, slot: int, name: bytes) -> bytes:
+    """Return the copy of a group that is being locked: a `Found` for each key."""
+    store, found = keyspace.store, bytearray()
+    records = store.records[slot]
+    for key in keys_of(name):
+        if records.get(key) is None:
+            found.append(Found.NOTHING)
+        else:
+            expire_before_lock(store, key, keyspace.now_ms)
+            found.append(Found.VALUE if keyspace.kind(key) else Found.DEAD)
+    return bytes(found)
+
+
+def on_single_keys(effects: Iterable[Effect]) -> Iterator[Effect]:
+    """Replace the effects on groups by those on their keys."""
+    for origin, effect in effects:
+        _, slot, name, clock, values, _ = effect
+        if not is_group(name):
+            yield origin, effect
+            continue
+        for key, value in zip(keys_of(name), values, strict=True):
+            if value is not False:
+                yield origin, [PUT, slot, key, clock, value, 0]
+
+
+@define(eq=False)
+class _Writes:
+    """The part of a `Keyspace` that these commands use. It only notes what they do."""
+
+    own: StoreKeyspace
+    found: dict[bytes, int]
+    wants_events: bool
+    values: dict[bytes, bytes | None] = field(factory=dict)
+    events: list[Callable[[], object]] = field(factory=list)
+
+    def put(self, key: bytes, value: bytes) -> None:
+        if "n" in self.own.event_classes and self.found[key] != Found.VALUE and key not in self.values:
+            self.event("new", key)
+        self.values[key] = value
+
+    def delete(self, key: bytes) -> bool:
+        found = self.found.pop(key, Found.NOTHING)
+        if found:
+            self.values[key] = None
+        return found == Found.VALUE
+
+    def event(self, name: str, key: bytes) -> None:
+        self.events.append(partial(self.own.event, name, key))
+
+
+def run_on_groups(
+    own: StoreKeyspace, spec: CommandSpec, args: list[bytes], copies: Mapping[bytes, bytes]
+) -> Run:
+    """Run a request on the copies of its groups. In their effects, a key that stays as it is has False."""
+    groups = {name: keys_of(name) for name in copies}
+    found: dict[bytes, int] = {}
+    for name, keys in groups.items():
+        found.update(zip(keys, copies[name], strict=True))
+    writes = _Writes(own, found, own.wants_events)
+    assert spec.handler is not None
+    run = Run(spec.handler(cast("Keyspace", writes), args), dict.fromkeys(groups), events=writes.events)
+    clock = own.clock.next() >> NODE_BITS
+    for name, keys in groups.items():
+        if not writes.values.keys().isdisjoint(keys):
+            values = [writes.values.get(key, False) for key in keys]
+            run.effects.append([PUT, own.store.slot_of(name), name, clock, values, 0])
+    return run
