@@ -4,7 +4,6 @@ import ctypes
 import os
 import signal
 import socket
-import ssl
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -102,11 +101,6 @@ def client(host: str, port: int = PORT, *, ca: str | None = "ca.pem") -> redis.R
 def password() -> str:
     """That of `init`."""
     return Path("cluster.password").read_text().strip()
-
-
-def strict_context(ca: str = "ca.pem") -> ssl.SSLContext:
-    """Python's default context, which checks certificates strictly."""
-    return ssl.create_default_context(cafile=ca)
 
 
 def plain_answer(host: str, port: int, request: bytes) -> bytes:

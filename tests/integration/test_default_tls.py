@@ -23,7 +23,6 @@ from tests.integration.machines import (
     machines,
     password,
     plain_answer,
-    strict_context,
 )
 from tests.needs import need
 from tests.released import code_of
@@ -96,7 +95,7 @@ def test_single_node_without_secret_serves_other_machines_only_with_tls(lab: Mac
             assert b"TLS" not in plain_answer("127.0.0.1", port, b"PING\r\n")
         for name in (HOSTS[0], "node1", "localhost", "127.0.0.1", "db.example"):
             with socket.create_connection((HOSTS[0], PORT)) as wire:
-                strict_context().wrap_socket(wire, server_hostname=name).close()
+                ssl.create_default_context(cafile="ca.pem").wrap_socket(wire, server_hostname=name).close()
         assert_served(HOSTS[0], "127.0.0.1")
         with client("127.0.0.1", ca=None) as here:
             address = "{}:{}".format(*silent.getsockname())
@@ -107,7 +106,9 @@ def test_single_node_without_secret_serves_other_machines_only_with_tls(lab: Mac
         assert silent.recv(100).startswith(b"-NOAUTH")
 
     def status(url: str, path: str) -> int:
-        return httpx.get(f"{url}:{PORT + 2}{path}", verify=strict_context(), trust_env=False).status_code
+        return httpx.get(
+            f"{url}:{PORT + 2}{path}", verify=ssl.create_default_context(cafile="ca.pem"), trust_env=False
+        ).status_code
 
     urls = "http://127.0.0.1", f"http://{HOSTS[0]}", f"https://{HOSTS[0]}"
     assert [status(url, "/readyz") for url in urls] == [200, 200, 200]
@@ -219,7 +220,7 @@ def test_new_secret_locks_out_no_client(lab: Machines) -> None:
     lab.stop(*NODES, "node4")
     lab.start("node2")
     with socket.create_connection((HOSTS[1], PORT)) as wire:
-        strict_context().wrap_socket(wire, server_hostname=HOSTS[1]).close()
+        ssl.create_default_context(cafile="ca.pem").wrap_socket(wire, server_hostname=HOSTS[1]).close()
 
 
 @pytest.mark.thorough
@@ -277,7 +278,7 @@ def test_cluster_with_its_own_certificates_upgrades_node_by_node(lab: Machines) 
     shutil.move("certs", "own")
     Path("derived.pem").write_text(lab.output("certs", "ca"))
     with socket.create_connection((HOSTS[0], PORT)) as wire, pytest.raises(ssl.SSLCertVerificationError):
-        strict_context("derived.pem").wrap_socket(wire, server_hostname=HOSTS[0])
+        ssl.create_default_context(cafile="derived.pem").wrap_socket(wire, server_hostname=HOSTS[0])
 
 
 @pytest.mark.thorough

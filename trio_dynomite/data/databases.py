@@ -21,7 +21,6 @@ NOWHERE = b"\xff{db9999999999}"
 RESTORING = b"trio-dynomite:restoring"
 """The key that names a backup while that is restored."""
 _NUMBERED = re.compile(rb"\xff\{db(0|[1-9][0-9]{0,9})\}")
-_HIDDEN = re.compile(rb"\xff\{db[1-9][0-9]{9}\}")
 
 
 def prefix_of(database: int) -> bytes:
@@ -58,7 +57,13 @@ def within(database: int, names: Iterable[bytes]) -> list[bytes]:
 
 def is_hidden(name: bytes) -> bool:
     """Whether a name is one that clients never see."""
-    return name >= MARK and _HIDDEN.match(name) is not None
+    return name >= MARK and split(name)[0] >= HIDDEN
+
+
+def numbered_database(name: bytes) -> int:
+    """Return the database of a name, or 0 if it is hidden."""
+    database = split(name)[0]
+    return database if database < HIDDEN else 0
 
 
 def is_never_evicted(name: bytes) -> bool:

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 from attrs import define, field
 
-from trio_dynomite.data.databases import HIDDEN, MARK, is_hidden, split, within
+from trio_dynomite.data.databases import MARK, is_hidden, numbered_database, within
 from trio_dynomite.data.record import ABSENT, DIGEST_MASK, EXPIRES, VALUE, Record, is_live
 from trio_dynomite.data.record import kind as kind_of
 from trio_dynomite.storage.contract import SLOTS, Records
@@ -137,7 +137,7 @@ class Listing(Dates):
     def note_numbered(self, name: bytes) -> None:
         """Note a record whose name may contain a database."""
         if name >= MARK and not self._is_numbered:
-            self._is_numbered = 0 < split(name)[0] < HIDDEN
+            self._is_numbered = numbered_database(name) > 0
 
     def note_marked(self, slot: int, name: bytes, stamp: int, *, has_value: bool) -> None:
         """Note a record whose name may be numbered or hidden."""
@@ -166,7 +166,7 @@ class Listing(Dates):
         found: dict[int, Tally] = {}
         for slot in self.filled(slots) if self.is_numbered else ():
             for name, _, due_ms in self.numbered(slot):
-                if 0 < (database := split(name)[0]) < HIDDEN:
+                if database := numbered_database(name):
                     keys, expiring, left_ms = found.get(database, NOTHING)
                     left_ms += max(0, due_ms - now_ms) if due_ms else 0
                     found[database] = (keys + 1, expiring + (due_ms > 0), left_ms)

@@ -11,7 +11,7 @@ from collections.abc import Iterable
 
 import msgspec
 
-from trio_dynomite.data.databases import is_hidden, split
+from trio_dynomite.data.databases import numbered_database
 from trio_dynomite.data.record import DIGEST_MASK, VALUE, Record
 from trio_dynomite.storage.listing import NOTHING, Tally
 from trio_dynomite.storage.rocksdb.calendar import due
@@ -45,7 +45,7 @@ class Tallies:
 
     def change(self, slot: int, name: bytes, keys: int, before_ms: int = 0, due_ms: int = 0) -> None:
         """Note that a name has got a value (1) or lost it (-1), or has moved in the calendar."""
-        if is_hidden(name) or slot in self.uncounted or not (database := split(name)[0]):
+        if slot in self.uncounted or not (database := numbered_database(name)):
             return
         row = self._rows.setdefault(slot, {})
         old = row.pop(database, NOTHING)
