@@ -229,6 +229,7 @@ class SimNode:
             self.server.on_closed = self._begin_next_run
         if self.disk is not None:
             raw.keeper = self.disk.attach(self.coordinator, simulation.note(self.name))
+            self.coordinator.cluster.unsaved.sync = self.coordinator.store.sync
         self._watch_cluster()
         store = self.coordinator.store
         if isinstance(store, RemoteStore):

@@ -317,7 +317,7 @@ class _Author:
         are_wiped = len(replicas) < len(stage.members) and rng.random() < 0.6
         yield from self._end(replicas if are_wiped else stage.members)
         yield f"wipe {' '.join(replicas)}" if are_wiped else f"restore {older}"
-        name = rng.choice(replicas)
+        name = self._one(replicas)
         work = ("settle", f"try-write {name}", f"delete-beside {name}")
         yield from (*work, "wait 4", f"stop {name}", f"restore {newer} {name}")
         yield from (*work, *self._gap(), f"kill {name}")
