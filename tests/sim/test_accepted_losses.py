@@ -43,6 +43,13 @@ def test_a_range_without_any_disk_goes_on_empty_and_the_others_keep_their_keys()
     story.then("expect-keys a2 some DC_QUORUM")
 
 
+def test_the_command_also_covers_the_disks_of_nodes_that_have_no_slots_then() -> None:
+    steps = "stop; unmount a1 a2 b1 b2 c1; start a1 a2 b1 b2; wait 5; accept-loss a1; wait 0.1"
+    story = check(f"{steps}; kill; mount c1; start; wait 10; end", nodes="a1 a2 b1 b2 c1", seeds=SEEDS)
+
+    story.then("expect-no-problem a2 no_quorum; read a2; read b2")
+
+
 def test_a_stopped_node_that_was_not_waited_for_brings_its_writes_back() -> None:
     story = check("kill c1; wait 2; write a1 string; wait 0.2; kill; wipe b1; start b1 c1; wait 5; end")
 

@@ -67,6 +67,43 @@ def test_a_node_in_memory_that_starts_first_founds_the_cluster_with_the_disks(se
     check(steps, racks={"b": "memory"}, seeds=seeds, is_cold=True)
 
 
+@with_both_files
+def test_a_node_in_memory_that_restarts_before_the_creation_has_lost_nothing(seeds: str | None) -> None:
+    steps = "start a1 b1; wait 0.05; stop a1; settle; write; expect-no-problem a1"
+    check(steps, racks={"a": "memory"}, seeds=seeds, is_cold=True)
+
+
+def test_empty_nodes_begin_no_second_cluster_with_the_ring_that_a_node_in_memory_remembers() -> None:
+    steps = f"stop; unmount {NODES}; start a1 c1; wait 4; kill; edit a1 b1 c1 c2; start; wait 5"
+    check(f"{steps}; expect-waiting c2", racks={"c": "memory"})
+
+
+def test_nodes_may_get_other_addresses_before_the_creation() -> None:
+    steps = "start a1 c1; wait 1; kill a1; move a1 a1x; move b1 b1x; set cluster.seeds a1x,b1x"
+    check(f"{steps}; settle; write", seeds="a1 b1", is_cold=True)
+
+
+def test_a_cache_with_the_name_of_a_database_leaves_its_record() -> None:
+    cluster = SimCluster.started(storage="disk")
+    cluster.stop()
+    cluster.wipe(NODES, storage="memory")
+    cluster.start()
+    assert_serves(cluster)
+    assert all(map(cluster.has_cluster_id, cluster.nodes))
+
+
+@with_both_files
+def test_no_loss_can_be_accepted_before_the_creation(seeds: str | None) -> None:
+    cluster = SimCluster(seeds=seeds, storage="disk")
+    cluster.start("b1")
+    cluster.wait(5)
+    assert "knows of no cluster yet" in cluster.admin("b1", "/api/accept-loss")["error"]
+    cluster.wait(5)
+    assert_waits(cluster, "a new cluster needs all its nodes and seeds")
+    cluster.start("a1 c1")
+    assert_serves(cluster)
+
+
 def test_a_node_in_memory_that_has_been_beside_disks_does_not_begin_as_a_cache() -> None:
     steps = f"write; stop {NODES}; unmount {NODES}; start a1; wait 6; expect-waiting a1 cluster.id"
     check(steps, racks={"a": "memory"}, seeds=NODES)

@@ -142,7 +142,10 @@ async def create(site: Site, request: Request) -> Response:
 async def accept_loss(site: Site, request: Request) -> Response:
     """Let all running nodes go on without the data that none of them has."""
     await given(request, ())
-    return json_reply({"nodes": await _outcome(site, site.coordinator.cluster.losses.accept_everywhere)})
+    cluster = site.coordinator.cluster
+    if cluster.creation.is_pending:
+        raise RefusedError(409, f"this node knows of no cluster yet: {cluster.creation.obstacle}")
+    return json_reply({"nodes": await _outcome(site, cluster.losses.accept_everywhere)})
 
 
 async def _outcome[T](site: Site, act: Callable[[Callable[[T], None]], None]) -> T:

@@ -81,7 +81,8 @@ class Creation:
         has_peers = bool(self.roster.peers) or (self.has_forgotten_peers and is_behind)
         now: Recorded | None = Recorded(self.identity.cluster, has_peers)
         if self.is_cache:  # a node in memory knows the engines of all others only when it serves
-            now = None if self.roster.has_served else self.recorded
+            is_own = self.recorded is not None and self.recorded.cluster == self.identity.cluster
+            now = None if is_own and self.roster.has_served else self.recorded
         if self.identity.founders and now != self.recorded:
             self.recorded = now
             self.record(now)
@@ -161,6 +162,12 @@ class Creation:
                 " nodes that have it. To begin an empty cluster, run `trio-dynomite create`"
             )
         return f"{INCOMPLETE}: {waits or self._why_not_yet}"
+
+    @property
+    def is_pending(self) -> bool:
+        """Whether nothing shows that there has been a cluster, which could have lost data."""
+        has_others = self.members.table.does_any_serve or self.roster.has_served
+        return not has_others and self.obstacle.startswith(INCOMPLETE)
 
     @property
     def _why_not_yet(self) -> str:

@@ -156,7 +156,7 @@ class InitialSync:
             is_first = bool(missing) and self._is_first_in_move
         if is_first:
             own.data = own.data.on_disk(is_other=own.data.is_other_disk and own.data.is_recovering)
-        elif missing or (before is None and self.members.epochs.previous_slots()):
+        elif missing or (before is None and self._replaces_disk):
             own.data = own.data.lost_writes()
         if not roster.has_served:
             self.partitions.note_minority()
@@ -175,6 +175,11 @@ class InitialSync:
         else:
             roster.coordinator.failover.replica_sets_changed()
             roster.report_state()
+
+    @property
+    def _replaces_disk(self) -> bool:
+        """Whether new data must recover even without slots: the node had some, or its loss is accepted."""
+        return bool(self.members.epochs.previous_slots()) or self.losses.is_accepted
 
     @property
     def _is_first_in_move(self) -> bool:

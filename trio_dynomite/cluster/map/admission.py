@@ -98,7 +98,7 @@ class Admission:
             if table.has_seeds and member.name != table.own.name:
                 if asks and member.tokens and member.state is NodeState.NORMAL:
                     self.founding.withhold_if_unused()
-                self.exchanges.hear([member])
+                self.exchanges.hear_from(member)
             elif not table.has_seeds and member.is_durable not in (None, table.known[member.name].is_durable):
                 table.note_durability([member])
                 self.stored.keep()
@@ -116,8 +116,13 @@ class Admission:
             placed = evolve(member, tokens=(), pending=()) if known_map.is_voted else member
             return why_not_beside(placed, table.known.values(), table.ring_size)
         peer = self.roster.peers.get(member.name)
-        if table.has_seeds and peer is not None and peer.is_open and address_of(known) != address_of(member):
-            return f"there is a {member.name!r} already, at {known.host} port {known.peer_port}"
+        if (
+            table.has_seeds
+            and peer is not None
+            and peer.is_open
+            and address_of(peer.node) != address_of(member)
+        ):
+            return f"there is a {member.name!r} already, at {peer.node.host} port {peer.node.peer_port}"
         return known_map.why_not(member, known_map.cluster_map) if known_map.is_voted else None
 
     def _why_gone(self, member: Member) -> str | None:

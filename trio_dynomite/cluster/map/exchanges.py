@@ -15,9 +15,10 @@ from functools import partial
 from math import inf
 from typing import TYPE_CHECKING, Any
 
-from attrs import define
+from attrs import define, evolve
 
 from trio_dynomite.cluster.liveness.peer import Peer
+from trio_dynomite.cluster.map.seeds import address_of
 from trio_dynomite.cluster.recovery.horizon import Horizons
 from trio_dynomite.cluster.roster import Roster
 from trio_dynomite.membership.member import Member, Status, decode_member, encode_member
@@ -179,6 +180,14 @@ class Exchanges:
             self.roster.log("plan.adopted", **table.known_map.facts())
             self._spread_map()
             self.hear(table.known_map.forgotten(table.known))
+
+    def hear_from(self, caller: Member) -> None:
+        """Merge a caller's own entry. One without an incarnation has no other way to announce a move."""
+        known = self.table.known.get(caller.name)
+        if known is not None and not known.incarnation and address_of(known) != address_of(caller):
+            self.table.put(evolve(known, host=caller.host, peer_port=caller.peer_port))
+            self.publish([])
+        self.hear([caller])
 
     def _served_ring(self) -> Mapping[str, Node]:
         """The ring of the last run, or else of this one, without the peers that only its file has named."""

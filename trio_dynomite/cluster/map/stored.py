@@ -17,6 +17,7 @@ from trio_dynomite.cluster.roster import Roster
 from trio_dynomite.membership.member import Member, Status
 from trio_dynomite.membership.ring import is_on_ring, why_not_beside
 from trio_dynomite.membership.stored import decode_members, encode_members, is_beside_disks
+from trio_dynomite.model import NodeState
 from trio_dynomite.topology.ring import Ring
 
 if TYPE_CHECKING:
@@ -158,8 +159,10 @@ class StoredMembers:
 
     @property
     def _is_beside_disks(self) -> bool:
-        """Whether this node's data ends with it, but another member has run, and may keep its own."""
+        """Whether this node's data ends with it, but another member has run, and may keep its own.
+
+        Before there is a cluster, it has nothing to lose."""
         present = self._present
         if not self.identity.founders:  # a file may list nodes that never ran
-            present = [one for one in present if one.incarnation or one.is_durable]
+            present = [one for one in present if self.table.state_of(one) is NodeState.NORMAL]
         return not self.identity.is_durable and any([self.keeps_data(one.name) for one in present])
