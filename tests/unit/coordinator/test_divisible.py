@@ -49,7 +49,9 @@ def test_write_may_lock_its_keys_for_longer_than_the_request_timeout(
 
 
 @pytest.mark.slow
-def test_a_repeat_of_a_slow_write_uses_the_locks_of_the_first_attempt(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_repeat_of_a_slow_write_uses_the_first_attempts_locks(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
     monkeypatch.setattr(ledger, "_RENEW_S", 0.0)  # as if it took seconds
     monkeypatch.setattr(ledger, "_WAVE_S", 0.0)
     cluster = SimCluster.started(SIX)

@@ -19,4 +19,6 @@ that each of these rules is needed:
 8. The first patch of a value from an earlier primary is sent as the whole value, if a write that nobody
    acknowledged may still replace what it builds on (`copies.py`). So its lock sends no excerpt.
 9. A transaction coordinator drops its copies if another may have come between (`routing/term.py`).
+
+A large MSET or DEL locks its keys in **groups** (`groups.py`). For these rules, a group counts as one key.
 """
