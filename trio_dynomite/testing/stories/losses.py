@@ -124,6 +124,11 @@ class Losses:
             if item.datacenter == datacenter:
                 item.keep_only(disks)
 
+    def excuse_all(self) -> None:
+        """Excuse all writes so far."""
+        for item in self.clients.items:
+            item.keep_only([])
+
     def accept(self, reached: Collection[str]) -> None:
         """Excuse the writes that none of the nodes has that an operator's command has reached."""
         disks = list(map(self.on, reached))

@@ -181,10 +181,16 @@ class Stage:
             reachable = self.healthy
             has_contact = self.strangers.can_meet(reachable) and self.cut.isdisjoint(names)
             require(has_contact, "empty nodes must reach an older one")
+        if self.story.has_limits and self.is_cold and any(map(self._knows_nothing, names)):
+            self.losses.excuse_all()  # no older node is left that it could meet first
         self._excuse_destroyed()
         for name in names:
             self.cluster.start(name)
         self.wait(MEETING_S if must_meet else 0.0)
+
+    def _knows_nothing(self, name: str) -> bool:
+        """Whether a node is in memory on a new machine, so that it may take itself for a new cache."""
+        return self.storages[name] == "memory" and not self.cluster.has_cluster_id(name)
 
     def end(self, names: list[str], *, is_orderly: bool, power: bool = False) -> None:
         """Stop or kill nodes, and note what their storage loses."""

@@ -200,8 +200,7 @@ def start_other_cluster(stage: Stage, host: str) -> None:
 
 def allow_loss(stage: Stage) -> None:
     """Excuse the loss of all writes so far."""
-    for item in stage.clients.items:
-        item.keep_only([])
+    stage.losses.excuse_all()
 
 
 def accept_loss(stage: Stage, name: Node) -> None:
