@@ -37,6 +37,7 @@ def test_an_added_node_waits_if_only_a_node_of_another_rack_shows_that_the_clust
     story = check(f"wait 2; kill; start a1; edit {SIX}; start a2 b2 c2; wait 5; end")
 
     story.then(f"expect-waiting c2 {MUST_RESTART} (a1)")
+    assert "accept-loss" not in story.stage.cluster.why_not_ready("c2")
     assert not any(map(story.stage.cluster.accepts_clients, ["a2", "b2", "c2"]))
 
 

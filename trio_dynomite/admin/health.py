@@ -100,7 +100,7 @@ def why_not_ready(coordinator: Coordinator) -> str:
         return "drained or stopping: other nodes serve"
     if coordinator.cluster.clocks.is_off:
         return "its clock differs from the others' by more than timeouts.max_clock_drift"
-    left = sum([sync.slots_left for sync in coordinator.cluster.syncs])
+    left = max([sync.slots_left for sync in coordinator.cluster.syncs], default=0)
     return f"syncing with other nodes: {counted(left, 'slot')} left"
 
 

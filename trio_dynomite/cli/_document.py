@@ -83,8 +83,10 @@ def knows_no_peers(document: Document) -> bool:
 
 
 def is_from_unaccepted(document: Document) -> bool:
-    """Whether it is from a new node that others still refuse, and that therefore counts them as down."""
-    return any([problem.get("kind") == "node_unknown" for problem in document.get("problems", ())])
+    """Whether it is from a new or outdated node that others refuse, and that counts them as down."""
+    kinds = {problem.get("kind") for problem in document.get("problems", ())}
+    own = [node["state"] for node in document.get("nodes", ()) if node["name"] == document["answered_by"]]
+    return "node_unknown" in kinds or ("nodes_refuse" in kinds and own != ["NORMAL"])
 
 
 def sentence(document: Document, age: float | None = None) -> str:

@@ -31,16 +31,25 @@ def test_cli_prefers_the_status_of_a_node_that_does_not_wait_for_its_storage(
 
 @pytest.mark.parametrize(
     ("asked", "chosen"),
-    [("new old", "old"), ("new", "new"), ("new opening", "new"), ("opening new", "new")],
+    [
+        ("new old", "old"),
+        ("new", "new"),
+        ("new opening", "new"),
+        ("opening new", "new"),
+        ("refused refusing old", "refusing"),
+    ],
 )
 def test_cli_prefers_the_status_of_a_node_that_the_cluster_has_accepted(
     monkeypatch: pytest.MonkeyPatch, asked: str, chosen: str
 ) -> None:
+    states = {"opening": "INIT", "refused": "JOINING"}
+    problems = {"new": "node_unknown", "refused": "nodes_refuse", "refusing": "nodes_refuse"}
+
     def document(name: str, path: str, **_: object) -> dict[str, object]:
         return {
             "answered_by": name,
-            "nodes": [{"name": name, "state": "INIT" if name == "opening" else "NORMAL"}],
-            "problems": [{"kind": "node_unknown" if name == "new" else "node_down"}],
+            "nodes": [{"name": name, "state": states.get(name, "NORMAL")}],
+            "problems": [{"kind": problems.get(name, "node_down")}],
         }
 
     monkeypatch.setattr(_http, "_fetch", document)

@@ -36,7 +36,8 @@ class Obstacles:
         """Why this node must not serve a range that its data lacks; "" if it has read enough nodes."""
         for part in self._missing:
             if reason := self._why_missing(part):
-                return f"slots {part.slots[0]} to {part.slots[-1]} are missing: {reason}; {OR_ACCEPT}"
+                remedy = "" if self.members.admission.unaware() else f"; {OR_ACCEPT}"  # running nodes have it
+                return f"slots {part.slots[0]} to {part.slots[-1]} are missing: {reason}{remedy}"
         return ""
 
     @property
