@@ -164,7 +164,8 @@ class Crowd(Alike):
         keys = rng.choice([self.keys, self.keys[::-1]])  # the groups get other names
         mset = [b"MSET", *[word for key in keys for word in (key, value)]]
         deletion = [b"DEL", *keys]
-        request: Request = rng.choice([mset, mset, [[b"SET", key, value] for key in keys], deletion])
+        writes: list[Request] = [mset, mset, [[b"SET", key, value] for key in keys], deletion]
+        request = rng.choice(writes)
         acknowledged: list[float] = []
         self.times.append((None if request is deletion else value, self._now_s, acknowledged))
         self._ask(name, request, lambda found: acknowledged.append(self._now_s))
