@@ -69,6 +69,8 @@ class Losses:
     unreached: set[str] = field(factory=set)
     """The nodes whose data an operator's last command has given up."""
     constants_written: float = inf
+    _oldest: float = inf
+    """The time of the oldest data that a node has returned to, since the cluster has last settled."""
 
     @property
     def racks(self) -> set[str]:
@@ -77,8 +79,10 @@ class Losses:
 
     @property
     def may_lack_constants(self) -> bool:
-        """Whether a node has data from before the constant keys, which it may serve at `DC_ONE`."""
-        return any([one.is_unsynced or 0 < one.taken < self.constants_written for one in self.of.values()])
+        """Whether a node has data from before the constant keys, which it may serve at `DC_ONE`.
+
+        An empty node may have copied such data from one that has recovered since."""
+        return self._oldest < self.constants_written or any([one.is_unsynced for one in self.of.values()])
 
     def note(self, name: str, loss: Loss | None) -> None:
         """Note that the data of a node was replaced."""
@@ -86,6 +90,7 @@ class Losses:
         for volume in self.unmounted.values():
             volume.met.discard(name)
         if loss is not None:
+            self._oldest = min(self._oldest, loss.taken or inf)
             self.of[name] = loss
             self.clients.history.bring_back(0 if loss.is_unsynced else loss.taken)
 
@@ -105,6 +110,7 @@ class Losses:
     def note_settled(self, members: Collection[str]) -> None:
         """Note that all members have all data."""
         self.of.clear()
+        self._oldest = inf
         self.unreached.clear()
         firsts = {datacenter_of(name): name for name in members}.values()
         self.groups = {

@@ -136,6 +136,8 @@ def _operate(stage: Stage) -> None:
             _delete_former_seeds(stage)
         _note(stage, f"create {name}")
         actions.create(stage, name)
+    elif _has_foreign_seed(stage):
+        _delete_former_seeds(stage)
     elif stage.strangers.seeds is not None and stage.serving:
         _remove_again(stage, stage.serving[0])
 
@@ -144,6 +146,13 @@ def _has_waiting_keys(stage: Stage, name: str) -> bool:
     """Whether a quorum read fails for a key of which this node is a replica."""
     own = [key for key in map(str, range(PROBES)) if name in stage.cluster.replicas(name, key)]
     return any([reply != 0 for reply in stage.cluster.ask_each(name, [f"EXISTS {key}" for key in own])])
+
+
+def _has_foreign_seed(stage: Stage) -> bool:
+    """Whether a node waits because another cluster has taken the address of a former seed."""
+    hosts = set(stage.strangers.seeds or ()) - set(map(stage.strangers.host_of, stage.members))
+    refusals = [f"refused by the seed {host}:" for host in hosts]
+    return any([one in stage.cluster.why_not_ready(name) for name in stage.members for one in refusals])
 
 
 def _delete_former_seeds(stage: Stage) -> None:
