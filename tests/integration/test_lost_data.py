@@ -89,7 +89,7 @@ def test_a_new_cluster_needs_all_its_nodes_and_no_record(cluster: LocalCluster) 
     assert "no answer has come from node3" in said
 
     record = cluster.directory / "cluster.id"
-    record.write_text("0000000000000001 several local\n")
+    record.write_text("0000000000000001 node1,node2,node3 local\n")
     start_waiting([late], "shows that a cluster exists")
     record.unlink()
     wait_read(late, None)

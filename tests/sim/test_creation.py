@@ -219,6 +219,22 @@ def test_a_node_that_is_restored_from_before_it_had_peers_waits_for_them(
     )
 
 
+def test_nodes_that_are_all_restored_wait_for_one_that_has_joined_since() -> None:
+    steps = f"""
+        backup monday; add b2 joins=True; start b2; settle; write a1; stop; restore monday; start {NODES}
+        wait 8; expect-waiting a1 start b2; try-read a1; restart {NODES}; wait 8; try-read a1
+        """
+    check(steps, seeds=NODES, has_defaults=True, has_limits=True)
+
+
+def test_an_empty_node_does_not_end_the_wait_for_those_that_have_joined() -> None:
+    steps = """
+        backup monday a1; add b1 joins=True; add c1 joins=True; start b1 c1; settle; write a1
+        stop; restore monday a1; wipe c1; start c1 a1; wait 8; expect-waiting a1 start b1; try-read a1
+        """
+    check(steps, nodes="a1", seeds="a1", has_defaults=True, has_limits=True)
+
+
 @pytest.mark.parametrize("seeds", [None, "a1"])
 def test_a_node_that_has_stayed_alone_serves_its_backup(seeds: str | None) -> None:
     steps = "backup monday a1; kill; allow-loss; restore monday a1; start; expect-ready a1; read a1"

@@ -52,7 +52,7 @@ def test_all_nodes_together_can_go_back_to_such_a_backup():
 def test_replicas_that_are_restored_wait_for_the_nodes_that_have_got_their_slots_since():
     steps = """
         backup old; edit a1 a2 b1 b2 c1 c2; settle; write; stop; restore old
-        start a1 b1 c1; wait 5; expect-refused a1; expect-waiting a1 a2, b2, c2 must answer
+        start a1 b1 c1; wait 5; expect-refused a1; expect-waiting a1 start a2, b2, c2
     """
 
     check(steps, has_limits=True, has_defaults=True)

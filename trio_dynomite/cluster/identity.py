@@ -17,8 +17,8 @@ class Recorded:
     """What a machine knows of a cluster apart from its data (`node/record.py`)."""
 
     cluster: int
-    has_peers: bool
-    """It has more than one node. A backup from before that cannot know."""
+    owners: frozenset[str]
+    """The nodes that own slots. A backup cannot know those that have joined since."""
 
 
 @define(eq=False)

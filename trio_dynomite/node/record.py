@@ -1,8 +1,8 @@
 """The record beside a configuration, such as `cluster.id`, which shows that its cluster has been created.
 
 It is apart from the data, so that nodes whose disks are not mounted do not create the cluster again. It has a
-line for each `cluster.name` that was started from the file: the cluster's id, whether it has `one` node
-or `several`, and that name.
+line for each `cluster.name` that was started from the file: the cluster's id, the nodes that own slots, and
+that name.
 """
 
 import errno
@@ -17,7 +17,9 @@ from trio_dynomite.cluster.identity import Recorded
 from trio_dynomite.node.events import log_event
 from trio_dynomite.storage.files import sync_folder
 
-_LINE = re.compile(r"([0-9a-f]{16}) (one|several) (.+)")
+_LINE = re.compile(r"([0-9a-f]{16}) (\S*) (.+)")
+_UNKNOWN = "?"
+"""Stands for the nodes in a file that cannot be read."""
 _READ_ONLY = (errno.EROFS, errno.EACCES)
 
 
@@ -42,7 +44,7 @@ class Record:
         try:
             return self._read().get(self.name)
         except OSError, ValueError:
-            return Recorded(0, has_peers=True)
+            return Recorded(0, frozenset([_UNKNOWN]))
 
     def objection(self) -> str:
         """Why this machine cannot tell that there was no such cluster before; "" if it can."""
@@ -81,7 +83,7 @@ class Record:
         lines = [_LINE.fullmatch(line) for line in text.strip("\n").split("\n")]
         if not all(lines):
             raise ValueError("it is damaged")
-        return {line[3]: Recorded(int(line[1], 16), line[2] == "several") for line in lines if line}
+        return {line[3]: Recorded(int(line[1], 16), _names(line[2])) for line in lines if line}
 
     def _write(self, clusters: dict[str, Recorded]) -> None:
         if not clusters:  # an empty file would count as damaged
@@ -92,7 +94,7 @@ class Record:
         try:
             with open(fd, "w", encoding="utf-8") as file:
                 for name, one in clusters.items():
-                    file.write(f"{one.cluster:016x} {'several' if one.has_peers else 'one'} {name}\n")
+                    file.write(f"{one.cluster:016x} {','.join(sorted(one.owners))} {name}\n")
                 file.flush()
                 os.fchmod(fd, 0o644)  # no secret, and another user may start the nodes next time
                 os.fsync(fd)
@@ -100,6 +102,10 @@ class Record:
         finally:
             Path(draft).unlink(missing_ok=True)
         sync_folder(self.path.parent)
+
+
+def _names(text: str) -> frozenset[str]:
+    return frozenset(text.replace(",", " ").split())
 
 
 def _why(error: Exception) -> str:

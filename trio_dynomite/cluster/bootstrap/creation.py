@@ -76,10 +76,10 @@ class Creation:
             self.roster.log("cluster.identified", cluster=f"{identity.cluster:016x}")
 
     def keep_record(self) -> None:
-        """Let the machine know that the cluster exists, and whether it has other nodes."""
+        """Let the machine know that the cluster exists, and which nodes have its data."""
         is_behind = self.roster.own.data.is_recovering or not self.roster.has_served
-        has_peers = bool(self.roster.peers) or (self.has_forgotten_peers and is_behind)
-        now: Recorded | None = Recorded(self.identity.cluster, has_peers)
+        owners = self._owners | self.forgotten_owners if is_behind else self._owners
+        now: Recorded | None = Recorded(self.identity.cluster, owners)
         if self.is_cache:  # a node in memory knows the engines of all others only when it serves
             is_own = self.recorded is not None and self.recorded.cluster == self.identity.cluster
             now = None if is_own and self.roster.has_served else self.recorded
@@ -88,9 +88,14 @@ class Creation:
             self.record(now)
 
     @property
-    def has_forgotten_peers(self) -> bool:
-        """Whether the data knows no other node, although its cluster has had some."""
-        return len(self.members.table.known) == 1 and self.recorded is not None and self.recorded.has_peers
+    def _owners(self) -> frozenset[str]:
+        return frozenset([name for name, node in self.roster.own.ring.nodes.items() if node.tokens])
+
+    @property
+    def forgotten_owners(self) -> frozenset[str]:
+        """The owners in the machine's record of which neither the data nor a peer has told this node."""
+        recorded = frozenset[str]() if self.recorded is None else self.recorded.owners
+        return recorded.difference(self._owners, self.members.table.data_ring.previous_nodes)
 
     # What this node can tell
 

@@ -26,7 +26,7 @@ _UNMET_SEEDS = (
     "needs the other nodes of cluster.seeds, which may have data that this restored node lacks: start them,"
     " or correct cluster.seeds, where a single node names only itself"
 )
-_GROWN = "needs the nodes that have joined since this node's backup, as `cluster.id` shows: start them"
+_GROWN = "needs the nodes that have joined since this node's backup, as `cluster.id` shows: start {}"
 
 
 @define(eq=False)
@@ -51,7 +51,8 @@ class QuorumCheck:
         reason, is_soon = self.members.discovery.no_quorum, False
         if own.data.is_recovering and (roster.has_served or not own.fitness.lacks_data):
             if self.awaits_seeds:
-                reason = f"{_GROWN if self.creation.has_forgotten_peers else _UNMET_SEEDS}; {OR_ACCEPT}"
+                joined = ", ".join(sorted(self.creation.forgotten_owners))
+                reason = f"{_GROWN.format(joined) if joined else _UNMET_SEEDS}; {OR_ACCEPT}"
             elif why := self._why_wait(()):
                 reason = f"needs writes that {roster.node.name} may have lost: {why}; {OR_ACCEPT}"
                 is_soon = not self._why_wait([peer.name for peer in roster.peers.values() if peer.is_open])
@@ -78,11 +79,24 @@ class QuorumCheck:
 
     def _why_wait(self, connected: Collection[str]) -> str:
         """Rules 1 and 2, if the `connected` peers were read, too."""
-        roster, sources = self.roster, self.sources
+        roster = self.roster
         if not roster.store.capabilities.is_scannable:
             return ""
-        # An unresolved write may cover the one that this node has lost.
-        read = sources.read.keys() - sources.withheld.keys() | set(connected)
+        read, doubtful = self._read(connected), self._doubtful(connected)
+        is_backup = roster.store.keeps_every_write and self.data_ring.may_predate_moves
+        if is_backup and (doubtful or self._has_only_copy):
+            unconfirmed = self._unconfirmed()  # they may have got these slots since the backups
+            doubtful, read = doubtful | unconfirmed, read - unconfirmed
+        return self.losses.why_wait(doubtful, lambda name: name not in read)
+
+    def _read(self, connected: Collection[str]) -> set[str]:
+        """An unresolved write may cover the one that this node has lost."""
+        return self.sources.read.keys() - self.sources.withheld.keys() | set(connected)
+
+    def _doubtful(self, connected: Collection[str]) -> set[str]:
+        """The replicas that are not known to be whole, where they are a majority."""
+        roster, sources = self.roster, self.sources
+        read = self._read(connected)
         whole = {name for name in read if sources.read.get(name) or self._is_whole(name, connected)}
         doubtful: set[str] = set()
         for group in self._groups():
@@ -90,12 +104,11 @@ class QuorumCheck:
             unsure = names.intersection([roster.node.name, *roster.peers]) - whole
             if 2 * len(unsure) > len(names):
                 doubtful |= unsure
-        has_only_copy = (roster.node.name,) in [one.placement.all for one in roster.own.ring.ranges]
-        is_backup = roster.store.keeps_every_write and self.data_ring.may_predate_moves
-        if is_backup and (doubtful or has_only_copy):
-            unconfirmed = self._unconfirmed()  # they may have got these slots since the backups
-            doubtful, read = doubtful | unconfirmed, read - unconfirmed
-        return self.losses.why_wait(doubtful, lambda name: name not in read)
+        return doubtful
+
+    @property
+    def _has_only_copy(self) -> bool:
+        return (self.roster.node.name,) in [one.placement.all for one in self.roster.own.ring.ranges]
 
     def _is_whole(self, name: str, connected: Collection[str]) -> bool:
         return name in connected and self.roster.peers[name].counts_for_quorums
@@ -125,7 +138,8 @@ class QuorumCheck:
         is_often_behind = self.unsaved.save is not None or roster.store.capabilities.is_remote
         is_confirmed = any([peer.is_up and peer.reported.has_same_ring for peer in roster.peers.values()])
         has_unmet = bool(discovery.unmet_seeds) or discovery.lacks_list
-        if discovery.may_lack_others or self.creation.has_forgotten_peers:
+        has_grown = self.creation.forgotten_owners and (self._has_only_copy or self._doubtful(()))
+        if discovery.may_lack_others or has_grown:
             return True
         return has_unmet and not (is_often_behind or is_confirmed)
 
