@@ -5,7 +5,7 @@ and the ledger and the commit log treat the name like a key. Its copy says only 
 effect has the new values of all. A participant grants no lock on a key that a lock of another name has.
 """
 
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator
 from enum import IntEnum
 from functools import partial
 from itertools import batched
@@ -110,18 +110,18 @@ class _Writes:
     """The part of a `Keyspace` that these commands use. It only notes what they do."""
 
     own: StoreKeyspace
-    found: dict[bytes, int]
     wants_events: bool
+    found: dict[bytes, int] = field(factory=dict)
     values: dict[bytes, bytes | None] = field(factory=dict)
     events: list[Callable[[], object]] = field(factory=list)
 
     def put(self, key: bytes, value: bytes) -> None:
-        if "n" in self.own.event_classes and self.found[key] != Found.VALUE and key not in self.values:
+        if "n" in self.own.event_classes and self.found[key] != Found.VALUE:
             self.event("new", key)
-        self.values[key] = value
+        self.values[key], self.found[key] = value, Found.VALUE
 
     def delete(self, key: bytes) -> bool:
-        found = self.found.pop(key, Found.NOTHING)
+        found, self.found[key] = self.found[key], Found.NOTHING
         if found:
             self.values[key] = None
         return found == Found.VALUE
@@ -130,20 +130,27 @@ class _Writes:
         self.events.append(partial(self.own.event, name, key))
 
 
-def run_on_groups(
-    own: StoreKeyspace, spec: CommandSpec, args: list[bytes], copies: Mapping[bytes, bytes]
-) -> Run:
-    """Run a request on the copies of its groups. In their effects, a key that stays as it is has False."""
-    groups = {name: keys_of(name) for name in copies}
-    found: dict[bytes, int] = {}
-    for name, keys in groups.items():
-        found.update(zip(keys, copies[name], strict=True))
-    writes = _Writes(own, found, own.wants_events)
-    assert spec.handler is not None
-    run = Run(spec.handler(cast("Keyspace", writes), args), dict.fromkeys(groups), events=writes.events)
-    clock = own.clock.next() >> NODE_BITS
-    for name, keys in groups.items():
-        if not writes.values.keys().isdisjoint(keys):
-            values = [writes.values.get(key, False) for key in keys]
-            run.effects.append([PUT, own.store.slot_of(name), name, clock, values, 0])
-    return run
+@define(eq=False)
+class GroupCopies:
+    """The transaction coordinator's copies of the groups that it has locked."""
+
+    own: StoreKeyspace
+    """The node's."""
+    found: dict[bytes, bytes] = field(factory=dict)
+    """For each name, a `Found` for each key. A client's repeat of a slow request needs no new locks."""
+
+    def run(self, spec: CommandSpec, args: list[bytes], names: Iterable[bytes]) -> Run:
+        """Run a request on its groups. In their effects, a key that stays as it is has False."""
+        own, groups = self.own, {name: keys_of(name) for name in names}
+        writes = _Writes(own, own.wants_events)
+        for name, keys in groups.items():
+            writes.found.update(zip(keys, self.found[name], strict=True))
+        assert spec.handler is not None
+        run = Run(spec.handler(cast("Keyspace", writes), args), dict.fromkeys(groups), events=writes.events)
+        clock = own.clock.next() >> NODE_BITS
+        for name, keys in groups.items():
+            if not writes.values.keys().isdisjoint(keys):
+                self.found[name] = bytes([writes.found[key] for key in keys])
+                values = [writes.values.get(key, False) for key in keys]
+                run.effects.append([PUT, own.store.slot_of(name), name, clock, values, 0])
+        return run

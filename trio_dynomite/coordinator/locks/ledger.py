@@ -28,6 +28,7 @@ from trio_dynomite.storage.gate import AfterCommit
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.locks.commit_log import CommitLog
     from trio_dynomite.coordinator.locks.copies import Copies, Run
+    from trio_dynomite.coordinator.locks.groups import GroupCopies
     from trio_dynomite.coordinator.locks.messages import Post
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
@@ -72,8 +73,6 @@ class KeyLock:
     """Whether the participant has no memory left."""
     refusal: bytes | None = None
     """The error, if the participant's storage can have no such key."""
-    found: bytes = b""
-    """The copy of a group (`groups.py`)."""
 
 
 @define(eq=False)
@@ -83,6 +82,7 @@ class Ledger:
     post: Post
     commit_log: CommitLog
     copies: Copies
+    groups: GroupCopies
     wake: Callable[[], None]
     """Has the transaction coordinator go on."""
     locks: dict[bytes, KeyLock] = field(factory=dict)
@@ -210,8 +210,6 @@ class Ledger:
         for key in run.keys:
             lock = self.locks[key]
             lock.used_s, lock.runs = now_s, lock.runs + 1
-            if lock.found:  # that is outdated now
-                lock.serves = 0
         self._note([(origin, effect) for effect in run.effects])
 
     def _note(self, effects: list[Effect]) -> None:
@@ -414,7 +412,7 @@ class Ledger:
             for key, copy, extent in zip(keys, answer.copies, extents, strict=True):
                 lock = self.locks[key]
                 if is_group(key):
-                    lock.serves, lock.found = serves, copy.record or b""
+                    lock.serves, self.groups.found[key] = serves, copy.record or b""
                 else:
                     lock.serves = serves if self.copies.take(key, copy, extent) else 0
                 lock.is_full, lock.is_awaited, lock.asked = answer.is_full, copy.is_awaited, number
@@ -466,5 +464,6 @@ class Ledger:
 
         for key in keys:
             self.locks[key].serves = 0
+            self.groups.found.pop(key, None)
         kept = [key for key in keys if self.copies.leave(key, self._now_s)]
         self._call(replica_set, UnlockKeys(self._fencing_token(), keys, kept), given, also)

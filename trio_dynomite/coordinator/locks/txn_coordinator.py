@@ -25,7 +25,7 @@ from trio_dynomite.cluster.replication.batch import nothing_done
 from trio_dynomite.coordinator.limits.eviction import refusal_when_full
 from trio_dynomite.coordinator.locks.commit_log import CommitLog
 from trio_dynomite.coordinator.locks.copies import SAMPLE, Copies, Draw, Run
-from trio_dynomite.coordinator.locks.groups import is_for_groups, keys_of_all, names_of_groups, run_on_groups
+from trio_dynomite.coordinator.locks.groups import GroupCopies, is_for_groups, keys_of_all, names_of_groups
 from trio_dynomite.coordinator.locks.job import NOT_LOCKED, Job
 from trio_dynomite.coordinator.locks.ledger import Ledger
 from trio_dynomite.coordinator.locks.messages import WINDOW, level_on, may_write
@@ -236,6 +236,7 @@ class TxnCoordinator:
                     self.post,
                     CommitLog(self.post, replica_set),
                     Copies(self.post.executor, replica_set),
+                    GroupCopies(self.router.keyspace),
                     self.wake,
                 )
 
@@ -375,8 +376,7 @@ class TxnCoordinator:
             job.done(refusal)
             return True
         if job.grouped:
-            copies = {name: ledger.locks[name].found for name in job.keys}
-            run: Run | bytes | None = run_on_groups(self.router.keyspace, spec, args, copies)
+            run: Run | bytes | None = ledger.groups.run(spec, args, job.keys)
         else:
             self.disk.eviction.participants_are_full = is_full
             run = self._run_on_copies(ledger, job, (spec, args), later)
