@@ -305,14 +305,15 @@ class PeerHorizons:
     def _counts_since(self, slot: int, horizon: int) -> int | None:
         """As `since` in `drop_until`. The peer may have missed counts, which look as old as their base.
 
-        Complete data that is newer than the horizon has the deletions, and lacks only the horizon: few syncs
-        bring one for equal slots. Otherwise, only runs that began later have surely counted later."""
+        Complete data has the deletions if it is newer than the horizon, or has read whole replicas since. It
+        lacks only the horizon. Otherwise, only runs that began later have surely counted later."""
         roster = self.roster
         if is_partial(horizon):
             return None
-        has_gone_back = roster.own.data.recovery is not Recovery.INTACT
-        may_lack_deletions = has_gone_back or self.is_outdated or slot in roster.own.data.stale
-        return horizon if may_lack_deletions or roster.store.newest <= horizon else 0
+        recovery = roster.own.data.recovery
+        is_current = roster.store.newest > horizon or self.peer.sync.was_synced
+        is_whole = recovery is Recovery.DONE or (recovery is Recovery.INTACT and is_current)
+        return 0 if is_whole and not (self.is_outdated or slot in roster.own.data.stale) else horizon
 
     def take(self, slot: int, horizon: int, *, has_dropped: bool) -> None:
         """Take the peer's horizon of a slot whose records it has all sent."""

@@ -3,6 +3,7 @@
 import pytest
 
 from trio_dynomite.cluster.replication import replica
+from trio_dynomite.data.stamp import horizon_at
 from trio_dynomite.storage.contract import SLOTS_OPEN
 from trio_dynomite.storage.remote.listed import ListedStore
 from trio_dynomite.testing.server import SimServer
@@ -189,3 +190,29 @@ def test_node_takes_over_part_of_a_slot_with_keys_older_than_its_legacy_gc_horiz
         restart(cluster, name)
 
     assert_only_deleted(cluster, LOW[0], levels="DC_QUORUM")
+
+
+@pytest.mark.parametrize("is_restored", [True, False])
+def test_late_horizon_of_a_lagging_replica_drops_no_later_increment(is_restored: bool) -> None:
+    cluster = SimCluster.started(storage="disk")
+    key = cluster.key_of("c1")
+    backup = cluster.back_up("a1")
+    cluster.wait(1)
+    before_start = horizon_at(cluster._node("a1").wall_ms())
+    cluster.wait(1)
+    cluster.kill("a1")
+    if is_restored:
+        cluster.restore("a1", backup)
+    cluster.start("a1")
+    cluster.wait_settled()
+    cluster.isolate("b1")
+    store = cluster._node("b1").coordinator.store
+    store.set_horizon(store.slot_of(key.encode()), before_start)  # its round has told nobody else
+    cluster.wait(2)
+    assert cluster.ask("c1", f"INCR {key}") == 1
+    cluster.kill("c1")
+
+    cluster.heal()
+    cluster.wait(5)
+
+    assert cluster.ask("a1", f"GET {key}") == "1"
