@@ -256,6 +256,8 @@ class AntiEntropy:
 
     def ring_changed(self) -> None:
         """Forget earlier results, which were about other slots and replicas."""
+        if self.comparison is not None:
+            self.comparison.end()
         self.agreed_s.clear()
         self.copied_s.clear()
         self.tombstones.round = None

@@ -224,7 +224,7 @@ class RangeComparison:
 
         def answered(answer: Any) -> None:
             self._is_waiting = False
-            if answer is LOST or answer is None or not self.peer.is_open:
+            if answer is LOST or answer is None or self.is_over or not self.peer.is_open:
                 self.end()
             else:
                 then(answer)

@@ -7,6 +7,7 @@ from trio_dynomite.data.stamp import NODE_BITS
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.memory import MemoryStore
 from trio_dynomite.storage.store import Store
+from trio_dynomite.testing.sim_cluster import SimCluster
 
 ALL = list(range(SLOTS))
 
@@ -50,3 +51,14 @@ def test_branch_digests_change_with_every_kind_of_write(store: MemoryStore, chan
     before = branches.of(ALL)
     change(store)  # type: ignore[operator]
     assert branches.of(ALL) == branch_digests(store.slot_digests(ALL)) != before
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("few_slots")
+def test_a_comparison_ends_with_its_ring() -> None:
+    cluster = SimCluster.started("a1 b1")
+    node = cluster._node("a1")
+    repair, peer = node.coordinator.cluster.repair, node.coordinator.roster.peers["b1"]
+    node.turn(lambda: (repair.compare(peer), repair.ring_changed()))
+    cluster.wait(0.1)
+    assert (repair.comparison, repair.agreed_s) == (None, {})
