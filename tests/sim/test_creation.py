@@ -239,3 +239,14 @@ def test_an_empty_node_does_not_end_the_wait_for_those_that_have_joined() -> Non
 def test_a_node_that_has_stayed_alone_serves_its_backup(seeds: str | None) -> None:
     steps = "backup monday a1; kill; allow-loss; restore monday a1; start; expect-ready a1; read a1"
     check(steps, nodes="a1", seeds=seeds, has_defaults=True)
+
+
+def test_a_cache_that_has_served_before_its_seed_joins_it_with_its_keys() -> None:
+    cluster = SimCluster("a1 a2", seeds="a1")
+    cluster.start("a2")
+    cluster.wait(5)
+    assert cluster.ask("a2", "SET early v") == "OK"
+    cluster.start("a1")
+    cluster.wait_settled()
+    cluster.wait(5)
+    assert (cluster.ring_of("a1"), cluster.ask("a1", "GET early")) == (["a1", "a2"], "v")

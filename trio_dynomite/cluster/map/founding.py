@@ -79,9 +79,11 @@ class Founding:
     @property
     def _is_unused(self) -> bool:
         """Whether this node is alone and empty."""
-        return (
-            len(self.table.known) == 1 and not self.table.known_map.is_voted and self.roster.replica.is_empty
-        )
+        return self._is_alone and self.roster.replica.is_empty
+
+    @property
+    def _is_alone(self) -> bool:
+        return len(self.table.known) == 1 and not self.table.known_map.is_voted
 
     @property
     def waits_for_owners(self) -> bool:
@@ -200,7 +202,9 @@ class Founding:
             or roster.settings.has_tokens
         ):
             return False
-        is_new = not (roster.has_served or self.data_ring.ring) or self._is_unused  # its seeds may be late
+        # Its seeds may be late. A cache has served meanwhile, and hands its keys over.
+        is_early = self._is_unused or (self._is_alone and not self.identity.is_durable)
+        is_new = not (roster.has_served or self.data_ring.ring) or is_early
         # A node that has missed the cluster map still compares tokens.
         if is_new or table.known_map.is_voted:
             table.put(as_owner(own))
