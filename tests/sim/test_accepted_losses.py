@@ -118,3 +118,8 @@ def test_a_forced_removal_gives_up_no_disk_of_another_member() -> None:
     story.then("stop a1; mount a1; start a1; wait 4")
     assert not force(story, "b1", "c1")
     story.then("read b1")
+
+
+def test_the_command_ends_the_wait_for_a_node_that_serves_a_rival_ring() -> None:
+    steps = "backup old a1; kill; wipe b1; restore old a1; edit a1 b1; start b1; wait 5; accept-loss b1"
+    check(f"{steps}; wait 2; start a1; wait 6; accept-loss a1; wait 6; settle")

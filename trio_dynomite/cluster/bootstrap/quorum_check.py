@@ -87,6 +87,8 @@ class QuorumCheck:
         if is_backup and (doubtful or self._has_only_copy):
             unconfirmed = self._unconfirmed()  # they may have got these slots since the backups
             doubtful, read = doubtful | unconfirmed, read - unconfirmed
+        if self.losses.is_accepted and self.members.epochs.has_rival_ring:
+            read |= self._unconfirmed()  # they can be read only after a vote, which needs this node
         return self.losses.why_wait(doubtful, lambda name: name not in read)
 
     def _read(self, connected: Collection[str]) -> set[str]:
