@@ -11,18 +11,17 @@ from trio_dynomite.testing.sim_cluster import SimCluster
 pytestmark = pytest.mark.usefixtures("few_slots")
 KEYS = [f"k{number}" for number in range(400)]
 MGET, DEL = ["MGET", *KEYS], ["DEL", *KEYS]
-SLOTS = 64
 
 
 @pytest.mark.parametrize("name", CLUSTERS)
-def test_replies_are_those_of_redis_with_a_lock_for_each_slot(name: str) -> None:
+def test_replies_are_those_of_redis_with_few_locks(name: str) -> None:
     cluster = started(**CLUSTERS[name])
     client = cluster.connect("p1")
     client.pipeline("HSET k1 a b", "RPUSH k2 a", "SET k3 a PX 1", "SET k4 a EX 100", "SET k5 a", "DEL k5")
     cluster.wait(0.01)
 
     assert client.ask([*DEL, "k1", "k2"]) == 3
-    assert cluster.total("keys_borrowed") <= SLOTS
+    assert cluster.total("keys_borrowed") <= (len(KEYS) if name == "Redis" else 10)
     assert client.pipeline("SET k4 a EX 100", [*mset(1, KEYS), "k0", "last"], "TTL k4", MGET)[1:] == [
         "OK",
         -1,

@@ -239,7 +239,7 @@ def _add_changes(coordinator: Coordinator) -> None:
         coordinator.failover,
         coordinator.uncommitted,
         coordinator.read_your_writes,
-        on_adopted=lambda before: router.backend.ring_changed(before),
+        on_adopted=partial(_on_adopted, router),
     )
     coordinator.moves = Moves(
         roster, coordinator.cluster, table, coordinator.repair.handoff, coordinator.uncommitted
@@ -315,6 +315,12 @@ def _add_locks(coordinator: Coordinator) -> None:
     coordinator.calls.locked_among = recalls.locked_among
     coordinator.quorums.on_lock = recalls.read_again
     blocking.when_free = recalls.when_free
+
+
+def _on_adopted(router: Dispatcher, slots_before: set[int]) -> None:
+    if router.locks is not None:
+        router.locks.recalls.follow_ring()
+    router.backend.ring_changed(slots_before)
 
 
 def _add_homes(coordinator: Coordinator) -> None:

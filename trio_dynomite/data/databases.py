@@ -18,6 +18,10 @@ HIDDEN = 1_000_000_000
 """The lowest number of a hidden database."""
 NOWHERE = b"\xff{db9999999999}"
 """The prefix of a hidden database that no datacenter has, and so no record."""
+GROUP = b"\xff{db0}{"
+"""Begins the name of a group (`coordinator/locks/groups.py`), and that of no key. It goes on with a hash tag
+of two bytes for the group's first slot, a brace, two bytes with its last slot, and its keys."""
+LAST_SLOT = slice(len(GROUP) + 3, len(GROUP) + 5)
 RESTORING = b"trio-dynomite:restoring"
 """The key that names a backup while that is restored."""
 _NUMBERED = re.compile(rb"\xff\{db(0|[1-9][0-9]{0,9})\}")
@@ -74,6 +78,11 @@ def is_never_evicted(name: bytes) -> bool:
 def hidden_prefix(datacenter: str) -> bytes:
     """Return the prefix of a datacenter's hidden names."""
     return prefix_of(HIDDEN + crc32(datacenter.encode()))
+
+
+def slots_of_lock(slot: int, name: bytes) -> range:
+    """Return the slots in which a lock may have keys. `slot` is that of its name, a key or a group."""
+    return range(slot, 1 + (int.from_bytes(name[LAST_SLOT]) if name.startswith(GROUP) else slot))
 
 
 def commit_log_of(datacenter: str) -> bytes:

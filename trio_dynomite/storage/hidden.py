@@ -5,10 +5,11 @@ count, and find the locked keys without reading a record.
 """
 
 from collections.abc import Callable, Iterable
+from math import inf
 
 from attrs import define, field
 
-from trio_dynomite.data.databases import hidden_prefix
+from trio_dynomite.data.databases import hidden_prefix, slots_of_lock, split
 
 
 @define(eq=False)
@@ -42,8 +43,8 @@ class Hidden:
 
     @property
     def slots(self) -> set[int]:
-        """The slots with a record."""
-        return {slot for slot, _ in self.records.values()}
+        """The slots with a record, or with its keys."""
+        return self.slots_until(inf)
 
     def orphans(self, datacenters: Iterable[str], horizon: int) -> list[bytes]:
         """Return the names that belong to none of these datacenters, and are as old as `horizon`."""
@@ -51,6 +52,7 @@ class Hidden:
         old = [name for name, (_, stamp) in self.records.items() if stamp <= horizon]
         return [name for name in old if not name.startswith(prefixes)]
 
-    def slots_until(self, horizon: int) -> set[int]:
-        """Return the slots with a record that is as old as `horizon`."""
-        return {slot for slot, stamp in self.records.values() if stamp <= horizon}
+    def slots_until(self, horizon: float) -> set[int]:
+        """Like `slots`, for the records that are as old as `horizon`."""
+        old = [(slot, name) for name, (slot, stamp) in self.records.items() if stamp <= horizon]
+        return set[int]().union(*[slots_of_lock(slot, split(name)[1]) for slot, name in old])

@@ -58,7 +58,7 @@ def lock_only_first_of_group(patch: pytest.MonkeyPatch) -> None:
         (pop_in_parts, Priorities, 1),
         (pop_in_parts, Feeds, 0),
         (lock_keys_twice, Crowd, 0),
-        (lock_only_first_of_group, Crowd, 37),
+        (lock_only_first_of_group, Crowd, 0),
     ],
 )
 def test_a_planted_fault_is_found(

@@ -49,17 +49,16 @@ def test_write_may_lock_its_keys_for_longer_than_the_request_timeout(
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("words", "reply"), [(["MSET"], "OK"), (["MSETEX", 3000], 1)])
+@pytest.mark.parametrize(("words", "reply", "locks"), [(["MSET"], "OK", 18), (["MSETEX", 3000], 1, 3000)])
 def test_a_repeat_of_a_slow_write_uses_the_locks_of_the_first_attempt(
-    words: list[object], reply: object, monkeypatch: pytest.MonkeyPatch
+    words: list[object], reply: object, locks: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(ledger, "_RENEW_S", 0.0)  # as if it took seconds
     monkeypatch.setattr(ledger, "_WAVE_S", 0.0)
     cluster = SimCluster.started(SIX)
-    keys = [f"key:{at}" for at in range(3000)]
-    command = [*words, *[word for key in keys for word in (key, "1")]]
+    command = [*words, *[word for at in range(3000) for word in (f"key:{at}", "1")]]
     first = cluster.connect("c1").send(command)
-    cluster.wait_until(lambda: cluster.total("keys_borrowed") >= 1500, every_s=0.0005)
+    cluster.wait_until(lambda: cluster.total("keys_borrowed") >= locks // 3, every_s=0.0001)
 
     assert (first, cluster.connect("c1").ask(command)) == ([reply], reply)
-    assert cluster.total("keys_borrowed") <= len(keys)
+    assert cluster.total("keys_borrowed") <= locks

@@ -38,7 +38,8 @@ class TypeSupport:
     may_splice: bool = False
     """Whether all members, also those that are down, are known to take splices."""
     may_group_locks: bool = False
-    """Whether they are known to understand `coordinator/locks/groups.py`."""
+    """Whether they are known to understand `coordinator/locks/groups.py`, and to need no storage server to
+    divide a group."""
 
     def __attrs_post_init__(self) -> None:
         self.own.flags |= _HAS_TYPES | _SEARCH * self.can_index
@@ -60,7 +61,9 @@ class TypeSupport:
         own.flags = own.flags & ~_ENCODES_ANEW | _ENCODES_ANEW * self.store.encodes_anew
         flags = {peer: peer.reported.flags for peer in self.peers}
         self.may_splice = all([one & _BOTH == _HAS_TYPES for one in (own.flags, *flags.values())])
-        self.may_group_locks = all([one & _EXCERPTS for one in flags.values()])
+        self.may_group_locks = all(
+            [one & _EXCERPTS and one & _SEARCH for one in (own.flags, *flags.values())]
+        )
         old = [peer.name for peer, one in flags.items() if one and not one & _HAS_TYPES and peer.is_up]
         unable = [peer.name for peer, one in flags.items() if one and not one & _SEARCH and peer.is_up]
         unable = unable if self.can_index else ["this node"]

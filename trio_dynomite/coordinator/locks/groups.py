@@ -1,38 +1,45 @@
-"""Group locks: a large MSET, DEL or UNLINK takes one lock for the keys of a slot, and needs no copies.
+"""Group locks: a large MSET, DEL or UNLINK takes one lock for many keys of a range, and needs no copies.
 
-The **name** of a group lists its keys, behind a hash tag of their slot. So its lock moves with these keys,
-and the ledger and the commit log treat the name like a key. Its copy says only which keys exist, and its one
-effect has the new values of all. A participant grants no lock on a key that a lock of another name has.
+The **name** of a group lists its keys, behind a hash tag of their first slot. The ledger and the commit log
+treat it like a key. Its copy says only which keys exist, and its one effect has the new values of all.
+
+1. A participant grants no lock on a key that a lock of another name has.
+2. A group's lock moves with its first slot. A ring may **divide** the group, so that some keys get other
+   replicas. In the turn in which a node adopts such a ring, it gives each key a lock of its own, with the
+   group's timestamp. New replicas read these from the previous ones, like any last write (`recalls.py`).
+3. So the transaction coordinator neither locks nor unlocks a key while it has a group with that key. It
+   applies the effect of a divided group key by key (`ledger.py`).
 """
 
+from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterable, Iterator
 from enum import IntEnum
 from functools import partial
 from itertools import batched
+from operator import itemgetter
 from typing import TYPE_CHECKING, cast
 
 from attrs import define, field
 
 from trio_dynomite.commands.spec import CommandSpec, Routing
 from trio_dynomite.coordinator.locks.copies import Run
-from trio_dynomite.data.databases import prefix_of
+from trio_dynomite.data.databases import GROUP, LAST_SLOT, slots_of_lock
 from trio_dynomite.data.effect import PUT
 from trio_dynomite.data.stamp import NODE_BITS
 from trio_dynomite.protocol.frames import decode_body, encode_body
 from trio_dynomite.storage.expiry import expire_before_lock
-from trio_dynomite.topology.partitioner import SLOT_COUNT, tag_of
+from trio_dynomite.topology.partitioner import SLOT_COUNT, redis_slot, tag_of
 
 if TYPE_CHECKING:
     from trio_dynomite.commands.keyspace import Keyspace
     from trio_dynomite.coordinator.locks.messages import Effect
     from trio_dynomite.storage.keyspace import StoreKeyspace
+    from trio_dynomite.topology.ring import Ring
 
-_PREFIX = prefix_of(0) + b"{"
-"""No name of a key begins so (`data/databases.py`)."""
-_KEYS_MAX = 16
-"""The size of a group. More would make long turns if many keys have one hash tag."""
+GROUP_SIZE = 250
+"""The most keys of a group. A command that needs one of them waits until all are written."""
 _SLOTS_A_KEY = 16
-"""With fewer keys, hardly any share a slot, and single locks can serve the next request, too."""
+"""A request with fewer keys takes single locks, which can serve the next transaction, too."""
 
 
 class Found(IntEnum):
@@ -50,29 +57,35 @@ def is_for_groups(spec: CommandSpec, keys: int) -> bool:
     return is_blind and keys * _SLOTS_A_KEY > SLOT_COUNT
 
 
-def names_of_groups(keys: Iterable[bytes], slot_of: Callable[[bytes], int]) -> list[bytes]:
-    """Divide different keys into groups. The partitioner must be that of Redis Cluster."""
-    by_slot: dict[int, list[bytes]] = {}
-    for key in keys:
-        by_slot.setdefault(slot_of(key), []).append(key)
-    return [
-        _PREFIX + tag_of(slot) + b"}" + encode_body(group)
-        for slot, some in by_slot.items()
-        for group in batched(some, _KEYS_MAX, strict=False)
-    ]
+def names_of_groups(keys: Iterable[bytes], ring: Ring) -> list[bytes]:
+    """Divide different keys into groups. The ring's partitioner must be that of Redis Cluster."""
+    placed = sorted([(redis_slot(key), key) for key in keys])
+    names, begin = [], 0
+    for bound in ring.bounds:
+        end = bisect_right(placed, bound, key=itemgetter(0))
+        for group in batched(placed[begin:end], GROUP_SIZE, strict=False):
+            slots, some = zip(*group, strict=True)
+            names.append(GROUP + tag_of(slots[0]) + b"}" + slots[-1].to_bytes(2) + encode_body(some))
+        begin = end
+    return names
 
 
 def is_group(name: bytes) -> bool:
     """Whether the name of a lock is that of a group, and not a key."""
-    return name.startswith(_PREFIX)
+    return name.startswith(GROUP)
+
+
+def is_divided(name: bytes, ring: Ring) -> bool:
+    """Whether a lock is that of a group whose keys are in several ranges."""
+    if not is_group(name):
+        return False
+    slots = slots_of_lock(redis_slot(name), name)
+    return bisect_left(ring.bounds, slots[0]) != bisect_left(ring.bounds, slots[-1])
 
 
 def keys_of(name: bytes) -> list[bytes]:
     """Return the keys that a lock has."""
-    if not is_group(name):
-        return [name]
-    keys: list[bytes] = decode_body(name[name.index(b"}", len(_PREFIX)) + 1 :])
-    return keys
+    return decode_body(name[LAST_SLOT.stop :]) if is_group(name) else [name]
 
 
 def keys_of_all(names: Iterable[bytes]) -> list[bytes]:
@@ -80,12 +93,11 @@ def keys_of_all(names: Iterable[bytes]) -> list[bytes]:
     return [key for name in names for key in keys_of(name)]
 
 
-def look_up(keyspace: StoreKeyspace, slot: int, name: bytes) -> bytes:
+def look_up(keyspace: StoreKeyspace, name: bytes) -> bytes:
     """Return the copy of a group that is being locked: a `Found` for each key."""
     store, found = keyspace.store, bytearray()
-    records = store.records[slot]
     for key in keys_of(name):
-        if records.get(key) is None:
+        if store.records[redis_slot(key)].get(key) is None:
             found.append(Found.NOTHING)
         else:
             expire_before_lock(store, key, keyspace.now_ms)
@@ -96,13 +108,13 @@ def look_up(keyspace: StoreKeyspace, slot: int, name: bytes) -> bytes:
 def on_single_keys(effects: Iterable[Effect]) -> Iterator[Effect]:
     """Replace the effects on groups by those on their keys."""
     for origin, effect in effects:
-        _, slot, name, clock, values, _ = effect
+        _, _, name, clock, values, _ = effect
         if not is_group(name):
             yield origin, effect
             continue
         for key, value in zip(keys_of(name), values, strict=True):
             if value is not False:
-                yield origin, [PUT, slot, key, clock, value, 0]
+                yield origin, [PUT, redis_slot(key), key, clock, value, 0]
 
 
 @define(eq=False)
@@ -152,5 +164,5 @@ class GroupCopies:
             if not writes.values.keys().isdisjoint(keys):
                 self.found[name] = bytes([writes.found[key] for key in keys])
                 values = [writes.values.get(key, False) for key in keys]
-                run.effects.append([PUT, own.store.slot_of(name), name, clock, values, 0])
+                run.effects.append([PUT, redis_slot(name), name, clock, values, 0])
         return run

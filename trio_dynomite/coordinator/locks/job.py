@@ -11,6 +11,7 @@ from trio_dynomite.cluster.links.acceptor import Answer
 from trio_dynomite.cluster.links.clocks import PROMPT_S
 from trio_dynomite.cluster.replication.batch import nothing_done
 from trio_dynomite.coordinator.locks.copies import SAMPLE, Draw
+from trio_dynomite.coordinator.locks.groups import names_of_groups
 from trio_dynomite.coordinator.locks.ledger import Ledger
 from trio_dynomite.coordinator.locks.messages import WINDOW
 from trio_dynomite.coordinator.locks.search import Search, StandIns
@@ -23,6 +24,7 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.coordinator.locks.messages import Post
     from trio_dynomite.data.excerpts import Extent
+    from trio_dynomite.topology.ring import Ring
 
 NOT_LOCKED = nothing_done("the keys could not be borrowed from their primaries in time")
 _ADVICE = "pass the keys in KEYS, give them one hash tag, or divide the work"
@@ -45,6 +47,8 @@ class Job(Request):
     """The keys that it has declared, and those that its trials have found; or the names of their groups."""
     grouped: Set[bytes] = frozenset()
     """The keys in these groups."""
+    ring: Ring | None = None
+    """The ring for which they were grouped."""
     post: Post = field(kw_only=True)
     extents: dict[bytes, Extent] = field(factory=dict)
     """For the keys of which excerpts are enough, how much it needs."""
@@ -123,6 +127,12 @@ class Job(Request):
     def real_keys(self) -> Iterable[bytes]:
         """Its keys, whether they are in groups or not."""
         return self.grouped or self.keys
+
+    def group(self) -> None:
+        """Put its keys into groups that the present ring does not divide."""
+        if self.ring is not (ring := self.post.table.ring):
+            self.ring, self.keys = ring, dict.fromkeys(names_of_groups(self.grouped, ring))
+            self.asked, self.missing = [], []
 
     def must_leave_to(self, earlier: Job) -> bool:
         """Whether it may not even ask for locks while that request with groups waits.

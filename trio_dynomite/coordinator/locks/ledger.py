@@ -15,8 +15,8 @@ from attrs import define, field
 
 from trio_dynomite.cluster.links.broadcast import Reply, gather
 from trio_dynomite.coordinator.locks.copies import WHOLE_VALUES
-from trio_dynomite.coordinator.locks.groups import is_group
-from trio_dynomite.coordinator.locks.messages import WINDOW, Effect, Outcome, bodies_of, level_on
+from trio_dynomite.coordinator.locks.groups import is_divided, is_group, keys_of, on_single_keys
+from trio_dynomite.coordinator.locks.messages import WINDOW, Effect, Outcome, bodies_of, effects_of, level_on
 from trio_dynomite.coordinator.routing.term import Term
 from trio_dynomite.data.excerpts import OUTLINE, Extent
 from trio_dynomite.data.stamp import STAMP_BYTES, pack, unpack
@@ -40,6 +40,7 @@ _RENEW_S = 2.0
 """A key that is used all the time is locked again after this long, which shows that its lock is in use."""
 _FADING = 0.9
 """With each faster call, this share of a slow one still counts."""
+_GROUPS_A_CALL = 16
 _AHEAD = 32
 """An excerpt has up to so many more elements than are needed yet, one for each request since the lock."""
 
@@ -103,6 +104,8 @@ class Ledger:
     """Those under way."""
     _wanted: dict[bytes, Extent | None] = field(factory=dict)
     """Keys to lock, and how much of each is needed. None: the whole value."""
+    _group_of: dict[bytes, bytes] = field(factory=dict)
+    """For the keys in the groups that it has locked, the name of the group."""
     _urgent: dict[bytes, None] = field(factory=dict)
     """Keys whose effects wait for no wave."""
     _leaving: set[bytes] = field(factory=set)
@@ -123,7 +126,9 @@ class Ledger:
             pack(roster.keyspace.clock.next()),
         )
         for effect in self.commit_log.take_over(self._opened):
-            lock = self._lock(effect[1][2])
+            lock = self._lock(name := effect[1][2])
+            if is_group(name):
+                self._group_of.update(dict.fromkeys(keys_of(name), name))
             lock.effects.append(effect)
             lock.committed, lock.used_s = len(lock.effects), -inf
             self._count += 1
@@ -194,7 +199,7 @@ class Ledger:
 
     def changed(self, keys: Iterable[bytes]) -> list[bytes]:
         """Return those of some locked keys that have effects. The others are returned when they are idle."""
-        return [key for key in keys if self._lock(key).effects]
+        return [key for key in keys if self._lock(self._group_of.get(key, key)).effects]
 
     def refusal(self, keys: Iterable[bytes]) -> bytes | None:
         """Return the error for a key that cannot exist."""
@@ -265,6 +270,8 @@ class Ledger:
     def give_back(self, keys: Collection[bytes], answer: Reply) -> bool:
         """Return recalled keys, and answer when their participants have them. False: they must wait for their
         effects, and no request may use them meanwhile."""
+        if not self._are_in_no_group(keys):
+            return False
         locks = [self._lock(key) for key in keys]
         for lock in locks:
             lock.serves = 0
@@ -275,6 +282,13 @@ class Ledger:
         asks = [partial(self._give_back, *group) for group in self.post.by_replica_set(keys).items()]
         gather(asks, lambda answers: answer(answers.count(True) == len(asks) or None))
         return True
+
+    def _are_in_no_group(self, keys: Iterable[bytes]) -> bool:
+        """Whether these keys may be locked or unlocked by themselves. If not, their groups are returned."""
+        groups = {self._group_of[key]: None for key in keys if key in self._group_of}
+        for name in groups:
+            self.give_back([name], lambda answer: None)
+        return not groups
 
     # Calls
 
@@ -289,14 +303,13 @@ class Ledger:
         """Send what is due. `number` is that of the last request. `needed` has the keys of waiting ones, and
         `collected` those of the ones that lock very many."""
         asked = [key for key in self._wanted if key in needed or key in collected]
+        self._are_in_no_group(asked)
         wanted = [key for key in asked if key not in self._leaving]
         self._urgent.update({key: None for key in wanted if self._lock(key).effects})
         locks = self.locks
         ready = [key for key in wanted if not (locks[key].effects or locks[key].refusal)]
-        # A participant grants a call as a whole, so none may have a key both alone and in a group.
-        for alike in (filterfalse(is_group, ready), filter(is_group, ready)):
-            for replica_set, keys in self._calls_for(alike):
-                self._acquire(replica_set, keys, number)
+        for replica_set, keys in self._calls_for(ready):
+            self._acquire(replica_set, keys, number)
         due = [key for key in self._urgent if key in locks and locks[key].committed]
         for replica_set, keys in self._calls_for(due):
             self._apply(replica_set, keys)
@@ -340,13 +353,17 @@ class Ledger:
     def _cleared(self, failure: bytes) -> None:
         self._has_failed |= bool(failure)
 
-    def _calls_for(self, keys: Iterable[bytes]) -> list[tuple[ReplicaSet, list[bytes]]]:
-        """Divide those of some keys that have no call under way into calls."""
-        groups = self.post.by_replica_set([key for key in keys if not self.locks[key].is_busy])
+    def _calls_for(self, names: list[bytes]) -> list[tuple[ReplicaSet, list[bytes]]]:
+        """Divide those of some locks that may have a call now into calls.
+
+        A participant grants a call as a whole, so none may have a key both alone and in a group."""
+        free = [name for name in names if not (self.locks[name].is_busy or name in self._group_of)]
+        singles, groups = filterfalse(is_group, free), filter(is_group, free)
         return [
-            (replica_set, some[at : at + WINDOW])
-            for replica_set, some in groups.items()
-            for at in range(0, len(some), WINDOW)
+            (replica_set, some[at : at + size])
+            for alike, size in ((singles, WINDOW), (groups, _GROUPS_A_CALL))
+            for replica_set, some in self.post.by_replica_set(alike).items()
+            for at in range(0, len(some), size)
         ]
 
     def _fencing_token(self) -> bytes:
@@ -394,9 +411,25 @@ class Ledger:
             and replica_set.is_primary
             and _is_only_copy(replica_set)
         ):
-            self.post.call(replica_set, call, answered_here)
+            self._send(replica_set, call, answered_here)
         else:
-            self.post.call(replica_set, call, answered)
+            self._send(replica_set, call, answered)
+
+    def _send(self, replica_set: ReplicaSet, call: LockKeys | Apply | UnlockKeys, answer: Reply) -> None:
+        """Send a call. Effects on a divided group go to the primaries of its keys."""
+        post = self.post
+        if not (isinstance(call, Apply) and any([is_divided(name, post.table.ring) for name in call.keys])):
+            post.call(replica_set, call, answer)
+            return
+        parts: dict[ReplicaSet, list[Effect]] = {}
+        for effect in on_single_keys(effects_of(call.bodies)):
+            parts.setdefault(post.table.of_key(effect[1][2]), []).append(effect)
+        calls = [
+            partial(post.call, one, Apply([effect[2] for _, effect in effects], bodies_of(effects)))
+            for one, effects in parts.items()
+        ]
+        applied = Applied([], unlent=call.keys, is_full=False)  # so no further request uses these groups
+        gather(calls, lambda answers: answer(applied if len(answers) == len(calls) else None))
 
     def _acquire(self, replica_set: ReplicaSet, keys: list[bytes], number: int) -> None:
         def locked(answer: LockedKeys) -> None:
@@ -413,6 +446,7 @@ class Ledger:
                 lock = self.locks[key]
                 if is_group(key):
                     lock.serves, self.groups.found[key] = serves, copy.record or b""
+                    self._group_of.update(dict.fromkeys(keys_of(key), key))
                 else:
                     lock.serves = serves if self.copies.take(key, copy, extent) else 0
                 lock.is_full, lock.is_awaited, lock.asked = answer.is_full, copy.is_awaited, number
@@ -460,6 +494,10 @@ class Ledger:
         def given(answer: object) -> None:
             for key in keys:
                 del self.locks[key]
+            for name in filter(is_group, keys):
+                for key in keys_of(name):
+                    if self._group_of.get(key) == name:
+                        del self._group_of[key]
             self.wake()
 
         for key in keys:

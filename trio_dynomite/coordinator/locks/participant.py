@@ -14,7 +14,14 @@ from typing import TYPE_CHECKING
 from attrs import define, field
 
 from trio_dynomite.cluster.replication.batch import Batch
-from trio_dynomite.coordinator.locks.groups import is_group, keys_of, keys_of_all, look_up, on_single_keys
+from trio_dynomite.coordinator.locks.groups import (
+    is_divided,
+    is_group,
+    keys_of,
+    keys_of_all,
+    look_up,
+    on_single_keys,
+)
 from trio_dynomite.coordinator.locks.messages import bodies_of, effects_of, may_write
 from trio_dynomite.coordinator.locks.trails import Trails
 from trio_dynomite.coordinator.requests.internal_commands import PROBE
@@ -57,11 +64,15 @@ class Participant:
         self.post.listen(Apply, self._apply)
         self.post.listen(UnlockKeys, self._take_back)
 
-    def _replica_set(self, keys: list[bytes], answer: Reply, again: Callable[[], None]) -> ReplicaSet | None:
+    def _replica_set(
+        self, call: LockKeys | Apply | UnlockKeys, answer: Reply, again: Callable[[], None]
+    ) -> ReplicaSet | None:
         """Return the replica set of a call that can be served now. Otherwise it is answered, or repeated when
         its records are in memory."""
+        keys, ring = call.keys, self.post.table.ring
         replica_set, *others = self.post.by_replica_set(keys)
-        if others or not may_write(replica_set):
+        needs_others = not isinstance(call, UnlockKeys) and any([is_divided(name, ring) for name in keys])
+        if others or needs_others or not may_write(replica_set):
             answer(None)
             return None
         store, prefix = self.post.roster.store, self.recalls.prefix
@@ -90,7 +101,7 @@ class Participant:
         )
 
     def _lock_keys(self, call: LockKeys, answer: Reply) -> None:
-        replica_set = self._replica_set(call.keys, answer, partial(self._lock_keys, call, answer))
+        replica_set = self._replica_set(call, answer, partial(self._lock_keys, call, answer))
         if replica_set is None:
             return
         keyspace, store = self.post.roster.keyspace, self.post.roster.store
@@ -120,7 +131,7 @@ class Participant:
             for name, kept, extent in zip_longest(call.keys, call.digests, call.extents):
                 slot = store.slot_of(name)
                 if is_group(name):
-                    locked.copies.append(self._copy_of_group(slot, name))
+                    locked.copies.append(self._copy_of_group(name))
                 else:
                     expire_before_lock(store, name, keyspace.now_ms)
                     locked.copies.append(self._copy(slot, name, kept, inherited_until, extent))
@@ -142,8 +153,8 @@ class Participant:
         locks, asked = self.recalls.locks, set(names)
         return [*{name: None for key in keys for name in locks.get(key, ()) if name not in asked}]
 
-    def _copy_of_group(self, slot: int, name: bytes) -> Copy:
-        found = look_up(self.post.roster.keyspace, slot, name)
+    def _copy_of_group(self, name: bytes) -> Copy:
+        found = look_up(self.post.roster.keyspace, name)
         return Copy(found, b"", b"", is_inherited=False, is_awaited=False)
 
     def _copy(self, slot: int, key: bytes, kept: int, inherited_until: int, extent: Extent | None) -> Copy:
@@ -184,7 +195,7 @@ class Participant:
         return not replica_set.is_stable or (bool(unread) and not are_superseded)
 
     def _apply(self, call: Apply, answer: Reply) -> None:
-        replica_set = self._replica_set(call.keys, answer, partial(self._apply, call, answer))
+        replica_set = self._replica_set(call, answer, partial(self._apply, call, answer))
         if replica_set is None:
             return
         replica, locks = self.post.roster.replica, self.recalls.written_s
@@ -212,7 +223,7 @@ class Participant:
         return bodies_of([one for one in effects if is_elsewhere is None or not is_elsewhere(one[1][2])])
 
     def _take_back(self, call: UnlockKeys, answer: Reply) -> None:
-        replica_set = self._replica_set(call.keys, answer, partial(self._take_back, call, answer))
+        replica_set = self._replica_set(call, answer, partial(self._take_back, call, answer))
         if replica_set is None:
             return
         if newer := self._newer_fencing_token(call):

@@ -18,10 +18,10 @@ from attrs import define, field
 
 from trio_dynomite.cluster.links.link import NO_LANE
 from trio_dynomite.coordinator.forwarding.group import Group
-from trio_dynomite.coordinator.locks.groups import is_group, keys_of
+from trio_dynomite.coordinator.locks.groups import is_divided, is_group, keys_of
 from trio_dynomite.coordinator.locks.messages import WINDOW
 from trio_dynomite.coordinator.requests.request import options_of
-from trio_dynomite.data.databases import hidden_prefix
+from trio_dynomite.data.databases import hidden_prefix, slots_of_lock
 from trio_dynomite.protocol.calls import Recall
 from trio_dynomite.storage.watched import Watched, count_down, count_up
 
@@ -94,31 +94,54 @@ class Recalls:
     def _changed(self, record: bytes, has_value: bool) -> None:
         if not record.startswith(self.prefix) or record == self.post.commit_log:
             return
-        name = record.removeprefix(self.prefix)
-        if has_value:
-            self._begin(name)
-        else:
-            self._end(name)
+        name, roster = record.removeprefix(self.prefix), self.post.roster
+        keys = keys_of(name)
+        if not has_value:
+            del self.written_s[name]
+            self._uncover(name, keys)
+            return
+        self.written_s[name] = roster.turn.mono_s
+        self._cover(name, keys)
+        if is_group(name) and roster.store.written is not None:
+            roster.store.written.extend(keys)  # for clients' caches, as the offer beside a single lock does
+        if is_divided(name, self.post.table.ring):
+            roster.turn.soon(self.follow_ring)
 
-    def _begin(self, name: bytes) -> None:
-        keys, locks, store = keys_of(name), self.locks, self.post.roster.store
-        if name not in self.written_s:
+    def _covers(self, name: bytes, keys: list[bytes]) -> bool:
+        """Whether a lock counts for its keys. That of a divided group has left them to their own."""
+        return name in self.locks.get(keys[0], ())
+
+    def _cover(self, name: bytes, keys: list[bytes]) -> None:
+        if not self._covers(name, keys):
             for key in keys:
-                locks[key] = (*locks.get(key, ()), name)
+                self.locks[key] = (*self.locks.get(key, ()), name)
             self._watched.mark(keys)
-        self.written_s[name] = self.post.roster.turn.mono_s
-        if is_group(name) and store.written is not None:
-            store.written.extend(keys)  # for clients' caches, as the offer beside a single lock does
 
-    def _end(self, name: bytes) -> None:
-        keys, locks, now_s = keys_of(name), self.locks, self.post.roster.turn.mono_s
-        del self.written_s[name]
+    def _uncover(self, name: bytes, keys: list[bytes]) -> None:
+        if not self._covers(name, keys):
+            return
         for key in keys:
-            if len(names := locks.pop(key)) > 1:
-                locks[key] = tuple([other for other in names if other != name])
+            if len(names := self.locks.pop(key)) > 1:
+                self.locks[key] = tuple([other for other in names if other != name])
         self._watched.unmark(keys)
         if not self.post.table.of_key(name).is_ready:
-            self._returned.update(dict.fromkeys(keys, now_s))
+            self._returned.update(dict.fromkeys(keys, self.post.roster.turn.mono_s))
+
+    def follow_ring(self) -> None:
+        """Give the keys of divided groups locks of their own. All replicas make the same records."""
+        store, table = self.post.roster.store, self.post.table
+        for name in list(filter(is_group, self.written_s)):
+            keys = keys_of(name)
+            if not is_divided(name, table.ring):
+                self._cover(name, keys)
+            elif self._covers(name, keys):
+                group, *singles = [self.prefix + one for one in (name, *keys)]
+                if store.capabilities.is_remote and not store.when_here([group, *singles], self.follow_ring):
+                    continue
+                lock = store.get(store.slot_of(group), group)
+                for single in singles:
+                    store.merge(store.slot_of(single), single, lock)
+                self._uncover(name, keys)
 
     def locked_among(self, peer: Peer, questions: Sequence[bytes | list[bytes]]) -> list[int]:
         """Return the places of the questions whose digests must not confirm what `peer` has read.
@@ -290,9 +313,13 @@ class Recalls:
         self.post.call(self.post.table.of_key(self.post.commit_log), call, answered)
 
     def between(self, first: int, last: int) -> list[bytes]:
-        """Return the names of the locks in the slots `first` to `last`."""
-        records, prefix = self.post.roster.store.hidden.records, self.prefix
-        return [name for name in self.written_s if first <= records[prefix + name][0] <= last]
+        """Return the names of the locks that may have keys in the slots `first` to `last`."""
+        records, ring, names = self.post.roster.store.hidden.records, self.post.table.ring, []
+        for name in self.written_s:
+            slots = slots_of_lock(records[self.prefix + name][0], name)
+            if first <= slots[-1] and slots[0] <= last and not is_divided(name, ring):
+                names.append(name)
+        return names
 
     @property
     def is_busy(self) -> bool:

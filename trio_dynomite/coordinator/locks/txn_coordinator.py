@@ -14,7 +14,7 @@ of a script come further and further, while a backlog advances, and while a part
 """
 
 from collections import deque
-from collections.abc import Collection, Iterable
+from collections.abc import Iterable
 from functools import partial
 from itertools import islice
 from typing import TYPE_CHECKING
@@ -25,7 +25,7 @@ from trio_dynomite.cluster.replication.batch import nothing_done
 from trio_dynomite.coordinator.limits.eviction import refusal_when_full
 from trio_dynomite.coordinator.locks.commit_log import CommitLog
 from trio_dynomite.coordinator.locks.copies import SAMPLE, Copies, Draw, Run
-from trio_dynomite.coordinator.locks.groups import GroupCopies, is_for_groups, keys_of_all, names_of_groups
+from trio_dynomite.coordinator.locks.groups import GroupCopies, is_for_groups, keys_of_all
 from trio_dynomite.coordinator.locks.job import NOT_LOCKED, Job
 from trio_dynomite.coordinator.locks.ledger import Ledger
 from trio_dynomite.coordinator.locks.messages import WINDOW, level_on, may_write
@@ -89,7 +89,7 @@ class Recalled:
 
 @define(eq=False)
 class Collected:
-    """The keys of the collecting requests. They are too many to copy in each turn."""
+    """The keys of the requests that collect them or have groups. They are too many to copy in each turn."""
 
     jobs: list[Job]
 
@@ -136,8 +136,7 @@ class TxnCoordinator:
         if len(keys) > KEYS_MAX:
             return _TOO_MANY
         level = caller.write_level if inner.write else caller.read_level
-        groups = self._groups_of(inner, keys)
-        if (refusal := over_limit(self.load, caller) or self._why_not(groups or keys, level)) is not None:
+        if (refusal := over_limit(self.load, caller) or self._why_not(keys, level)) is not None:
             return refusal
         # Its primaries may be no better off, and would leave it without locks until its deadline.
         if self.post.roster.store.health.failure and (refusal := self.disk.refusal(inner, inner_args)):
@@ -149,8 +148,8 @@ class TxnCoordinator:
         job.write_level, deadlines, turn = level, self.post.deadlines, self.router.turn
         job.deadline_s = deadlines.within(job.until_ms, turn, job.deadline_s)
         job.since_s = turn.mono_s
-        if groups:
-            job.keys, job.grouped = dict.fromkeys(groups), frozenset(keys)
+        if self._may_group and is_for_groups(inner, len(keys)):
+            job.grouped = frozenset(keys)
         else:
             job.extents = extents_of(inner, inner_args)
         job.begin(self.load, deadlines, turn.mono_s)
@@ -161,11 +160,9 @@ class TxnCoordinator:
             self._add(job)
         return None
 
-    def _groups_of(self, spec: CommandSpec, keys: Collection[bytes]) -> list[bytes]:
-        """Return the names of a request's groups; none if it locks each key."""
-        partitioner = self.post.table.ring.partitioner
-        may_group = partitioner.name == SLOTS and self.post.roster.types.may_group_locks
-        return names_of_groups(keys, partitioner.slot) if may_group and is_for_groups(spec, len(keys)) else []
+    @property
+    def _may_group(self) -> bool:
+        return self.post.table.ring.partitioner.name == SLOTS and self.post.roster.types.may_group_locks
 
     def _add(self, job: Job) -> None:
         self._frozen.discard(job.name)
@@ -282,6 +279,8 @@ class TxnCoordinator:
                 self._queue.append(one)
                 continue
             if isinstance(one, Job):
+                if one.grouped:
+                    one.group()
                 is_next = not one.is_collecting and one.after not in names
                 is_first = is_next and behind.isdisjoint(one.real_keys)
                 is_over = is_first and one.is_awaited and self._run(ledger, one, queue, done)
@@ -310,7 +309,8 @@ class TxnCoordinator:
         if done or ledger.has_news:
             self._commit(ledger, done)
         self._collecting = len(collecting)
-        ledger.call_participants(self._numbers, behind, Collected(collecting) if collecting else ())
+        large = collecting if with_groups is None else [*collecting, with_groups]
+        ledger.call_participants(self._numbers, behind, Collected(large) if large else ())
 
     def _commit(self, ledger: Ledger, done: list[tuple[Waiter, Job, Run]]) -> None:
         """Commit what has run, with the records of its replies and messages."""

@@ -155,14 +155,15 @@ class Crowd(Alike):
 
     @property
     def keys(self) -> list[bytes]:
-        """The keys. Pairs of them share a slot."""
-        return [b"%b:{%b:%d}%d" % (self.key, self.key, number % 3, number) for number in range(6)]
+        """The keys."""
+        return [b"%b:%d" % (self.key, number) for number in range(8)]
 
     def act(self, name: str) -> None:
         """Change all keys, and have two nodes read meanwhile."""
         rng, value = self.workload.rng, b"%d" % next(self.numbers)
-        keys = rng.choice([self.keys, self.keys[::-1]])  # the groups get other names
-        mset = [b"MSET", *[word for key in keys for word in (key, value)]]
+        keys = self.keys
+        more = [b"%b:other%d" % (self.key, rng.randrange(2))]  # so that groups overlap
+        mset = [b"MSET", *[word for key in keys + more for word in (key, value)]]
         deletion = [b"DEL", *keys]
         writes: list[Request] = [mset, mset, [[b"SET", key, value] for key in keys], deletion]
         request = rng.choice(writes)
