@@ -128,10 +128,13 @@ class Ledger:
         for effect in self.commit_log.take_over(self._opened):
             lock = self._lock(name := effect[1][2])
             if is_group(name):
-                self._group_of.update(dict.fromkeys(keys_of(name), name))
+                self._note_group(name)
             lock.effects.append(effect)
             lock.committed, lock.used_s = len(lock.effects), -inf
             self._count += 1
+
+    def _note_group(self, name: bytes) -> None:
+        self._group_of.update(dict.fromkeys(keys_of(name), name))
 
     def _opened(self, failure: bytes) -> None:
         self.is_open, self._has_failed = not failure, bool(failure)
@@ -446,7 +449,7 @@ class Ledger:
                 lock = self.locks[key]
                 if is_group(key):
                     lock.serves, self.groups.found[key] = serves, copy.record or b""
-                    self._group_of.update(dict.fromkeys(keys_of(key), key))
+                    self._note_group(key)
                 else:
                     lock.serves = serves if self.copies.take(key, copy, extent) else 0
                 lock.is_full, lock.is_awaited, lock.asked = answer.is_full, copy.is_awaited, number
