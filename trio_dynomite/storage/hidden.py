@@ -9,7 +9,7 @@ from math import inf
 
 from attrs import define, field
 
-from trio_dynomite.data.databases import hidden_prefix, slots_of_lock, split
+from trio_dynomite.data.databases import NOWHERE, hidden_prefix, slots_of_lock
 
 
 @define(eq=False)
@@ -55,4 +55,4 @@ class Hidden:
     def slots_until(self, horizon: float) -> set[int]:
         """Like `slots`, for the records that are as old as `horizon`."""
         old = [(slot, name) for name, (slot, stamp) in self.records.items() if stamp <= horizon]
-        return set[int]().union(*[slots_of_lock(slot, split(name)[1]) for slot, name in old])
+        return set[int]().union(*[slots_of_lock(slot, name[len(NOWHERE) :]) for slot, name in old])

@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from trio_dynomite.storage.keyspace import StoreKeyspace
     from trio_dynomite.topology.ring import Ring
 
-GROUP_SIZE = 250
+_KEYS_MAX = 250
 """The most keys of a group. A command that needs one of them waits until all are written."""
 _SLOTS_A_KEY = 16
 """A request with fewer keys takes single locks, which can serve the next transaction, too."""
@@ -63,7 +63,7 @@ def names_of_groups(keys: Iterable[bytes], ring: Ring) -> list[bytes]:
     names, begin = [], 0
     for bound in ring.bounds:
         end = bisect_right(placed, bound, key=itemgetter(0))
-        for group in batched(placed[begin:end], GROUP_SIZE, strict=False):
+        for group in batched(placed[begin:end], _KEYS_MAX, strict=False):
             slots, some = zip(*group, strict=True)
             names.append(GROUP + tag_of(slots[0]) + b"}" + slots[-1].to_bytes(2) + encode_body(some))
         begin = end

@@ -41,6 +41,7 @@ _RENEW_S = 2.0
 _FADING = 0.9
 """With each faster call, this share of a slow one still counts."""
 _GROUPS_A_CALL = 16
+"""They cost about as much as a window of single keys."""
 _AHEAD = 32
 """An excerpt has up to so many more elements than are needed yet, one for each request since the lock."""
 
@@ -448,7 +449,8 @@ class Ledger:
             for key, copy, extent in zip(keys, answer.copies, extents, strict=True):
                 lock = self.locks[key]
                 if is_group(key):
-                    lock.serves, self.groups.found[key] = serves, copy.record or b""
+                    lock.serves = 0 if self._has_call_on_key(key) else serves
+                    self.groups.found[key] = copy.record or b""
                     self._note_group(key)
                 else:
                     lock.serves = serves if self.copies.take(key, copy, extent) else 0
@@ -461,6 +463,10 @@ class Ledger:
         self._locked += len(keys)
         digests, extents = [self.copies.digest_of(key) for key in keys], (*map(self._extent_to_ask, keys),)
         self._call(replica_set, LockKeys(self._fencing_token(), keys, digests, extents), locked)
+
+    def _has_call_on_key(self, group: bytes) -> bool:
+        """Whether a call is under way that could take a key from a group, once a ring has divided that."""
+        return any([self.locks[key].is_busy for key in self.locks.keys() & keys_of(group)])
 
     def _extent_to_ask(self, key: bytes) -> Extent | None:
         if (wanted := self._wanted[key]) is None or wanted == OUTLINE:

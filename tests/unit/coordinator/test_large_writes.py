@@ -8,7 +8,7 @@ from tests.sim.test_atomic_commands import CLUSTERS, SIX, mset, repeat, started
 from trio_dynomite.testing.sim_client import Command
 from trio_dynomite.testing.sim_cluster import SimCluster
 
-pytestmark = pytest.mark.usefixtures("few_slots")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("few_slots")]
 KEYS = [f"k{number}" for number in range(400)]
 MGET, DEL = ["MGET", *KEYS], ["DEL", *KEYS]
 
