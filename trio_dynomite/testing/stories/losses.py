@@ -111,6 +111,8 @@ class Losses:
         """Note that all members have all data."""
         self.of.clear()
         self._oldest = inf
+        if self.unreached:  # these may have brought constant keys back that were given up
+            self.constants_written = self.clients.history.tick()
         self.unreached.clear()
         firsts = {datacenter_of(name): name for name in members}.values()
         self.groups = {
