@@ -250,3 +250,7 @@ def test_a_cache_that_has_served_before_its_seed_joins_it_with_its_keys() -> Non
     cluster.wait_settled()
     cluster.wait(5)
     assert (cluster.ring_of("a1"), cluster.ask("a1", "GET early")) == (["a1", "a2"], "v")
+
+
+def test_a_power_failure_just_after_the_creation_needs_no_operator() -> None:
+    check("unplug; start; settle", storage="rocksdb")

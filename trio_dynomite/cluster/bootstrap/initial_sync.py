@@ -168,6 +168,8 @@ class InitialSync:
         records = roster.store.records
         if has_grown or any(len(records[slot]) for part in missing for slot in part.slots):
             self.unsaved.copied(partial(self._note_saved, data_ring.syncs))
+        elif before is None and self.unsaved.sync is not None:
+            self.unsaved.sync(lambda failure: None)  # or a power failure would make it another disk
         if own.state is not NodeState.NORMAL:
             roster.coordinator.failover.set_state(NodeState.NORMAL)
             if roster.store.start.has_lost_data:  # what the stored members tell of that is outdated now
