@@ -130,6 +130,22 @@ def test_large_read_locks_nothing_beside_transactions_which_keep_their_order() -
     assert cluster.total("keys_borrowed") < len(LARGE)
 
 
+def test_transactions_wait_for_a_large_read_that_outlasts_the_request_timeout() -> None:
+    cluster = started(nodes=SIX)
+    many = [f"k{number}" for number in range(9000)]
+    written = repeat(cluster, cluster.connect("b1"), [[mset(1)], [mset(2)]], 0.05)
+    cluster.delay("p1", SIX, 0.25)
+
+    reply = cluster.connect("p1").ask(["MGET", *many], within_s=30)
+    count = len(written)
+    cluster.wait(1)
+
+    assert len(set(reply[: len(KEYS)])) == 1
+    assert cluster.total("keys_borrowed") < len(many)
+    assert set(written) == {"OK"}
+    assert len(written) > count
+
+
 def test_writes_go_on_in_their_order_when_the_reader_of_their_keys_has_died() -> None:
     cluster = started(nodes=SIX)
     counted = repeat(cluster, cluster.connect("a1"), [["INCR k1", "GET k1"]], 0)

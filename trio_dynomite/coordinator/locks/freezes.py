@@ -5,6 +5,9 @@ promises nothing: the read still compares two rounds (`requests/double_read.py`)
 
 A node has one freeze at a time, and lets the writes run between two. A reader asks the transaction
 coordinator first, and the primaries then. So no two readers wait for each other.
+
+Single commands go on after a moment. Transactions wait while the read advances, since the transaction
+coordinator can extend their deadlines, and the locks that the read would take instead cost them more.
 """
 
 from collections import deque
@@ -23,7 +26,27 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
 _SHARE = 1 / 2
-"""A freeze ends after this share of the request timeout, so that the writes still get their replies."""
+"""Single commands wait for this share of the request timeout, so that they still get their replies. So do
+transactions after the reader's last call."""
+
+
+@define(eq=False)
+class Frozen:
+    """A reader's freeze at the transaction coordinator, which is the primary of `log`, and at the `parts`."""
+
+    post: Post
+    reader: tuple[int, int]
+    log: ReplicaSet
+    parts: list[ReplicaSet]
+
+    def renew(self) -> None:
+        """Say that the read advances."""
+        self.post.call(self.log, Freeze(self.reader, []), lambda answer: None)
+
+    def thaw(self) -> None:
+        """End it."""
+        for replica_set in [*self.parts, self.log]:
+            self.post.call(replica_set, Thaw(self.reader), lambda answer: None)
 
 
 @define(eq=False)
@@ -32,21 +55,23 @@ class Freezes:
 
     post: Post
     keys: set[bytes] = field(factory=set)
-    waiting: list[Callable[[], None]] = field(factory=list)
+    commands: list[Callable[[], None]] = field(factory=list)
+    transactions: list[Callable[[], None]] = field(factory=list)
+    _marked: set[bytes] = field(factory=set)
+    """The keys for which single commands still wait."""
     _reader: tuple[int, int] | None = None
     """The id of its node, and the number of its read there."""
     _reads: int = 0
-    _until_s: float = 0.0
+    _since_s: float = 0.0
+    _heard_s: float = 0.0
     _queue: deque[tuple[Freeze, Reply]] = field(factory=deque)
 
     def __attrs_post_init__(self) -> None:
         self.post.listen(Freeze, self._on_freeze)
         self.post.listen(Thaw, self._on_thaw)
 
-    def ask(
-        self, log: ReplicaSet, parts: dict[ReplicaSet, list[bytes]], then: Callable[[], None]
-    ) -> Callable[[], None]:
-        """Freeze these keys at the primary of the commit `log`, and at theirs. Return what ends that."""
+    def ask(self, log: ReplicaSet, parts: dict[ReplicaSet, list[bytes]], then: Callable[[], None]) -> Frozen:
+        """Freeze these keys at the primary of the commit `log`, and at theirs."""
         self._reads += 1
         post, reader = self.post, (self.post.roster.node.id, self._reads)
 
@@ -54,26 +79,27 @@ class Freezes:
             calls = [partial(post.call, one, Freeze(reader, keys)) for one, keys in parts.items()]
             gather(calls, lambda answers: then())
 
-        def thaw() -> None:
-            for replica_set in [*parts, log]:
-                post.call(replica_set, Thaw(reader), lambda answer: None)
-
         post.call(log, Freeze(reader, [key for keys in parts.values() for key in keys]), ask_primaries)
-        return thaw
+        return Frozen(post, reader, log, [*parts])
 
     def has_any(self, keys: Iterable[bytes]) -> bool:
-        """Whether a write of these keys must wait."""
-        return bool(self.keys) and not self.keys.isdisjoint(keys)
+        """Whether a single command that writes these keys must wait."""
+        return bool(self._marked) and not self._marked.isdisjoint(keys)
 
     def _on_freeze(self, call: Freeze, answer: Reply) -> None:
-        if self._reader is None:
-            self._reader = call.reader
-            self._until_s = self.post.roster.turn.mono_s + _SHARE * self.post.deadlines.request_timeout_s
-        if call.reader != self._reader:
+        now_s = self.post.roster.turn.mono_s
+        if self._reader is None and call.keys:
+            self._reader, self._since_s = call.reader, now_s
+        if call.reader == self._reader:
+            self.post.roster.store.watched.mark(new := set(call.keys) - self.keys)
+            self.keys |= new
+            self._marked |= new
+            self._heard_s = now_s
+            if self.transactions:
+                self.post.note_progress(self._since_s)
+        elif call.keys:  # else it renews a freeze that has ended
             self._queue.append((call, answer))
             return
-        self.post.roster.store.watched.mark(new := set(call.keys) - self.keys)
-        self.keys |= new
         answer(True)
 
     def _on_thaw(self, call: Thaw, answer: Reply) -> None:
@@ -81,11 +107,17 @@ class Freezes:
             self._end()
         answer(True)
 
+    def _release_commands(self) -> None:
+        self.post.roster.store.watched.unmark(self._marked)
+        commands, self.commands, self._marked = self.commands, [], set()
+        for go_on in commands:
+            go_on()
+
     def _end(self) -> None:
-        self.post.roster.store.watched.unmark(self.keys)
-        waiting, queue = self.waiting, self._queue
-        self.keys, self.waiting, self._reader, self._queue = set(), [], None, deque()
-        for go_on in waiting:
+        transactions, queue = self.transactions, self._queue
+        self.keys, self.transactions, self._reader, self._queue = set(), [], None, deque()
+        self._release_commands()
+        for go_on in transactions:
             go_on()
         for call, answer in queue:
             self._on_freeze(call, answer)
@@ -96,6 +128,9 @@ class Freezes:
         return self._reader is not None
 
     def tick(self) -> None:
-        """End a freeze whose reader is slow, or has failed."""
-        if self.is_busy and self.post.roster.turn.mono_s >= self._until_s:
+        """Let go what has waited for long, or for a reader that has failed."""
+        oldest_s = self.post.roster.turn.mono_s - _SHARE * self.post.deadlines.request_timeout_s
+        if self.is_busy and self._heard_s <= oldest_s:
             self._end()
+        elif self._marked and self._since_s <= oldest_s:
+            self._release_commands()

@@ -166,7 +166,7 @@ class Recalls:
         keys = spec.all_keys(self.post.roster.keyspace, args)
         if spec.write and replica_set.is_ready and self.freezes.has_any(keys):
             request = self.forwarder.hold(replica_set, spec, args, caller, goes_first=True)
-            self.freezes.waiting.append(request.resume)
+            self.freezes.commands.append(request.resume)
             return True
         if self.are_free(keys):
             return False

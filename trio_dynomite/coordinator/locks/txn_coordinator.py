@@ -153,9 +153,9 @@ class TxnCoordinator:
         else:
             job.extents = extents_of(inner, inner_args)
         job.begin(self.load, deadlines, turn.mono_s)
-        if self.freezes.has_any(keys) or job.after in self._frozen:
+        if not self.freezes.keys.isdisjoint(keys) or job.after in self._frozen:
             self._frozen.add(job.name)
-            self.freezes.waiting.append(partial(self._add, job))
+            self.freezes.transactions.append(partial(self._add, job))
         else:
             self._add(job)
         return None

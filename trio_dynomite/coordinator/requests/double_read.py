@@ -32,6 +32,7 @@ from trio_dynomite.protocol.arrays import elements
 from trio_dynomite.protocol.replies import is_error
 
 if TYPE_CHECKING:
+    from trio_dynomite.coordinator.locks.freezes import Frozen
     from trio_dynomite.coordinator.requests.router import Router
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
     from trio_dynomite.model import Level
@@ -65,7 +66,7 @@ class DoubleRead:
     _replies: list[bytes] = field(factory=list, init=False)
     """Those of the reads that this round has begun."""
     _missing: int = field(default=0, init=False)
-    _thaw: Callable[[], None] | None = field(default=None, init=False)
+    _frozen: Frozen | None = field(default=None, init=False)
     _frozen_rounds: int = field(default=0, init=False)
 
     def start(self) -> None:
@@ -75,6 +76,8 @@ class DoubleRead:
 
     def _read_next(self) -> None:
         """Run the next reads, and go on when all have their replies."""
+        if self._frozen is not None:
+            self._frozen.renew()
         self._missing, words = 1, 0
         while words < _WORDS_AT_ONCE and len(self._replies) < len(self.reads):
             replica_set, read = self.reads[len(self._replies)]
@@ -103,6 +106,9 @@ class DoubleRead:
             return
         if len(self._replies) == len(self.reads) or any(map(is_error, self._replies)):
             self._end_round(self._replies)
+        elif self._may_freeze and self._has_met_writer:  # the rest of this round would be in vain
+            self._first = None
+            self._freeze()
         else:
             self.router.turn.soon(self._read_next)
 
@@ -110,21 +116,29 @@ class DoubleRead:
         errors = [reply for reply in replies if is_error(reply)]
         failures = [error for error in errors if not error.startswith(_NO_DIGEST)]
         first, self._first = self._first, replies
-        self._frozen_rounds += self._thaw is not None
+        self._frozen_rounds += self._frozen is not None
         may_go_on = not errors and replies != first
         if may_go_on and (first is None or 0 < self._frozen_rounds < _FROZEN_ROUNDS):
             self.start()
-        elif may_go_on and self._thaw is None and self.router.may_lock and len(self._keys) > _LOCKS_MAX:
+        elif may_go_on and self._may_freeze and len(self._keys) > _LOCKS_MAX:
             self._freeze()
         else:
-            if self._thaw is not None:
-                self._thaw()
+            if self._frozen is not None:
+                self._frozen.thaw()
             if failures:
                 self._answer(failures[0])
             elif replies == first:
                 self.then([without_digest(reply) for reply in replies])
             else:
                 self._lock()
+
+    @property
+    def _has_met_writer(self) -> bool:
+        return self._first is not None and self._replies != self._first[: len(self._replies)]
+
+    @property
+    def _may_freeze(self) -> bool:
+        return self._frozen is None and self.router.may_lock
 
     @property
     def _keys(self) -> list[bytes]:
@@ -134,7 +148,7 @@ class DoubleRead:
         parts: dict[ReplicaSet, list[bytes]] = {}
         for replica_set, read in self.reads:
             parts.setdefault(replica_set, []).extend(WITH_DIGEST.keys([b"", *read]))
-        self._thaw = self.router.freeze(parts, self.start)
+        self._frozen = self.router.freeze(parts, self.start)
 
     def _lock(self) -> None:
         """Run the reads as a transaction. That sees only what the primaries of this datacenter have."""

@@ -12,6 +12,7 @@ if TYPE_CHECKING:
     from trio_dynomite.commands.spec import CommandSpec
     from trio_dynomite.coordinator.execute import Executor
     from trio_dynomite.coordinator.limits.deadlines import Deadlines
+    from trio_dynomite.coordinator.locks.freezes import Frozen
     from trio_dynomite.coordinator.requests.backend import Backend
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
     from trio_dynomite.coordinator.routing.table import RoutingTable
@@ -40,8 +41,8 @@ class Router(Protocol):
     def are_free(self, keys: list[bytes]) -> bool:
         """Whether no lock or freeze keeps commands away from these keys on this node."""
 
-    def freeze(self, parts: dict[ReplicaSet, list[bytes]], then: Callable[[], None]) -> Callable[[], None]:
-        """Let the writes of these keys wait, and call `then`. Return what ends that. It needs `may_lock`."""
+    def freeze(self, parts: dict[ReplicaSet, list[bytes]], then: Callable[[], None]) -> Frozen:
+        """Let the writes of these keys wait, and call `then`. It needs `may_lock`."""
 
     def submit(self, spec: CommandSpec, args: list[bytes], caller: Caller) -> bytes | None:
         """Route a command."""
