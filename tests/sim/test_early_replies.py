@@ -28,9 +28,10 @@ def round_trips(cluster, client, command, reply):
 @pytest.mark.parametrize("storage", ["memory", "rocksdb"])
 def test_a_write_takes_one_round_trip_to_its_primary(storage):
     cluster, key, client = far_racks(storage=storage)
+    assert client.ask(f"INCR {key}") == 1  # reading the key from a disk may take as long as a round trip
 
-    assert round_trips(cluster, client, f"INCR {key}", 1) == 1
-    assert cluster.ask("b1", f"GET {key}", level="DC_ONE") == "1"
+    assert round_trips(cluster, client, f"INCR {key}", 2) == 1
+    assert cluster.ask("b1", f"GET {key}", level="DC_ONE") == "2"
 
 
 def test_the_write_outlasts_a_primary_that_never_heard_of_its_commit():

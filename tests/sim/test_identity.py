@@ -1,7 +1,10 @@
 """One cluster stays one, and two stay two, whatever their names are and whoever is at an address."""
 
+from unittest.mock import patch
+
 import pytest
 
+from trio_dynomite.cluster.bootstrap.creation import Creation
 from trio_dynomite.testing.sim_cluster import SimCluster
 from trio_dynomite.testing.stories.checker import check
 
@@ -36,11 +39,12 @@ def on_disks(seeds="a1 b1 c1", nodes="a1 b1 c1"):
 
 
 def without_id():
-    """A cluster whose operator has given up a seed that never ran. Those of earlier releases are alike."""
+    """A cluster that began to serve while a seed had never run, as earlier releases allowed."""
     cluster = SimCluster(seeds="a1 b1 c1 d1", storage="disk")
     start(cluster, "", 4)
-    cluster.admin("a1", "/api/accept-loss")
-    cluster.wait_settled()
+    with patch.object(Creation, "is_pending", new=False):
+        cluster.admin("a1", "/api/accept-loss")
+        cluster.wait_settled()
     cluster.wait(1)
     assert ids(cluster) == {0}
     return cluster

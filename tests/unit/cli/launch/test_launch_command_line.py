@@ -52,7 +52,7 @@ def test_check_prints_the_lines_that_keep_the_former_defaults(
     file.write_text('[cluster]\nbase_port = 7100\n[[nodes]]\nname = "a"\nrack = "a"\n')
 
     assert command_line.run(["check", str(file), "--set", "rocksdb.durability=always"]) == 0
-    assert capsys.readouterr().out.endswith('(docs/upgrade.md):\n\n[storage]\nengine = "memory"\n')
+    assert capsys.readouterr().out.endswith('lose writes:\n\n[storage]\nengine = "memory"\n')
 
 
 def test_check_prints_no_such_lines_for_new_files(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
