@@ -1,10 +1,7 @@
 """One cluster stays one, and two stay two, whatever their names are and whoever is at an address."""
 
-from unittest.mock import patch
-
 import pytest
 
-from trio_dynomite.cluster.bootstrap.creation import Creation
 from trio_dynomite.testing.sim_cluster import SimCluster
 from trio_dynomite.testing.stories.checker import check
 
@@ -39,12 +36,15 @@ def on_disks(seeds="a1 b1 c1", nodes="a1 b1 c1"):
 
 
 def without_id():
-    """A cluster that began to serve while a seed had never run, as earlier releases allowed."""
-    cluster = SimCluster(seeds="a1 b1 c1 d1", storage="disk")
-    start(cluster, "", 4)
-    with patch.object(Creation, "is_pending", new=False):
-        cluster.admin("a1", "/api/accept-loss")
-        cluster.wait_settled()
+    """A cluster that was renamed while a seed has never run. Those of earlier releases are alike."""
+    cluster = SimCluster(seeds="a1 b1 c1", storage="disk", settings={"cluster.name": "same"})
+    cluster.configure({"cluster.name": "former"})
+    start(cluster, "", 5)
+    fill(cluster)
+    cluster.stop()
+    cluster.configure({"cluster.name": "same", "cluster.seeds": "a1 b1 c1 d1"})
+    cluster.start()
+    cluster.wait_settled()
     cluster.wait(1)
     assert ids(cluster) == {0}
     return cluster
