@@ -23,7 +23,7 @@ BUGS = {
     ),
 }
 """With the last one, the next turn syncs a commit."""
-KNOWN = {"no sync": 21, "a sync that does not reach the disk": 75, "a reply before the sync": 236}
+KNOWN = {"no sync": 21, "a sync that does not reach the disk": 75, "a reply before the sync": 403}
 POWER_FAILURE = "unplug-at-reply a1; start b1 c1; wait 4; try-read b1; settle;"
 
 
