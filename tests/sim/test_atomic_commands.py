@@ -1,58 +1,19 @@
 """At the quorum levels, commands on keys of several shards are atomic, and reads need no locks for that."""
 
-from collections.abc import Callable, Sequence
-from itertools import cycle
+from collections.abc import Callable
 from typing import Any
 
 import pytest
 
-from trio_dynomite.testing.sim_client import Command, SimClient
+from tests.several_keys import CLUSTERS, KEYS, MGET, SIX, mset, repeat, started
+from trio_dynomite.testing.sim_client import Command
 from trio_dynomite.testing.sim_cluster import SimCluster
 
-KEYS = [f"k{number}" for number in range(8)]
-MGET, SIX = ["MGET", *KEYS], "a1 a2 b1 b2 c1 c2"
 EVERYWHERE = "DC_EACH_SAFE_QUORUM"
-CLUSTERS: dict[str, dict[str, Any]] = {
-    "three nodes": {},
-    "six nodes": {"nodes": SIX},
-    "one rack": {"nodes": "a1 a2 a3"},
-    "five racks": {"nodes": "a1 b1 c1 d1 e1"},
-    "Python": {"has_core": False},
-    "disks": {"storage": "disk"},
-    "Redis": {"storage": "redis"},
-}
-
-
-def mset(value: object, keys: Sequence[str] = KEYS) -> list[Any]:
-    return ["MSET", *[word for key in keys for word in (key, value)]]
-
-
-def started(**options: Any) -> SimCluster:
-    cluster = SimCluster.started(**options)
-    cluster.start_proxies("p1")
-    cluster.wait(1)
-    return cluster
-
-
-def repeat(
-    cluster: SimCluster, client: SimClient, pipelines: list[list[Command]], pause_s: float
-) -> list[Any]:
-    """Let a client send these pipelines in turn, for ever. The list gets the last reply to each."""
-    replies: list[Any] = []
-    coming = cycle(pipelines)
-
-    def send() -> None:
-        client.send(*next(coming), then=replied)
-
-    def replied(found: list[Any]) -> None:
-        replies.append(found[-1])
-        cluster.after(pause_s, send)
-
-    send()
-    return replies
 
 
 @pytest.mark.sampled
+@pytest.mark.usefixtures("all_slots")  # with few slots, these keys would be locked in groups
 @pytest.mark.parametrize("name", CLUSTERS)
 def test_readers_see_all_or_nothing_of_each_write(name: str) -> None:
     cluster = started(**CLUSTERS[name])
@@ -93,76 +54,6 @@ def test_reads_that_meet_no_writer_lock_nothing(name: str) -> None:
             ["v"] * 8,
         ]
     assert cluster.total("keys_borrowed") == before
-
-
-LARGE = [f"k{number}" for number in range(2100)]
-
-
-@pytest.mark.sampled
-@pytest.mark.parametrize("name", CLUSTERS)
-def test_large_reads_that_meet_writers_show_one_moment_and_lock_nothing(name: str) -> None:
-    cluster = started(**CLUSTERS[name])
-    in_turn: list[list[Command]] = [[f"INCR {key}"] for key in LARGE[::300]]
-    counted = repeat(cluster, cluster.connect("a1"), in_turn, 0)
-    reads = [repeat(cluster, cluster.connect(node), [[["MGET", *LARGE]]], 0) for node in ("a1", "p1")]
-
-    cluster.wait_until(lambda: min(map(len, reads)) > 2 and len(counted) > 2 * len(in_turn))
-
-    for reply in [*reads[0], *reads[1]]:
-        counts = [int(value or 0) for value in reply[::300]]
-        assert counts == sorted(counts, reverse=True)
-        assert counts[0] - counts[-1] <= 1
-    assert counted == [at // len(in_turn) + 1 for at in range(len(counted))]
-    assert cluster.total("keys_borrowed") == 0
-
-
-def test_large_read_locks_nothing_beside_transactions_which_keep_their_order() -> None:
-    cluster = started(nodes=SIX)
-    others = [f"other{number}" for number in range(8)]
-    writes = [[mset(value), mset(value, others), ["MGET", KEYS[0], others[0]]] for value in ("1", "2")]
-    written = repeat(cluster, cluster.connect("b1"), writes, 0)
-    reads = repeat(cluster, cluster.connect("p1"), [[["MGET", *LARGE]]], 0.01)
-
-    cluster.wait_until(lambda: len(reads) > 3 and len(written) > 3)
-
-    assert all([len(set(reply[: len(KEYS)])) == 1 for reply in reads])
-    assert {*map(tuple, written)} == {("1", "1"), ("2", "2")}
-    assert cluster.total("keys_borrowed") < len(LARGE)
-
-
-def test_transactions_wait_for_a_large_read_that_outlasts_the_request_timeout() -> None:
-    cluster = started(nodes=SIX)
-    many = [f"k{number}" for number in range(9000)]
-    written = repeat(cluster, cluster.connect("b1"), [[mset(1)], [mset(2)]], 0.05)
-    cluster.delay("p1", SIX, 0.25)
-
-    reply = cluster.connect("p1").ask(["MGET", *many], within_s=30)
-    count = len(written)
-    cluster.wait(1)
-
-    assert len(set(reply[: len(KEYS)])) == 1
-    assert cluster.total("keys_borrowed") < len(many)
-    assert set(written) == {"OK"}
-    assert len(written) > count
-
-
-def test_writes_go_on_in_their_order_when_the_reader_of_their_keys_has_died() -> None:
-    cluster = started(nodes=SIX)
-    counted = repeat(cluster, cluster.connect("a1"), [["INCR k1", "GET k1"]], 0)
-    cluster.delay("p1", SIX, 0.03)
-    cluster.connect("p1").send(["MGET", *LARGE])
-    before = -1
-    while len(counted) > before:
-        before = len(counted)
-        cluster.wait(0.05)
-    cluster.kill("p1")
-    cluster.wait(0.5)
-    assert len(counted) == before, "its key is frozen"
-
-    cluster.wait(1)
-
-    assert len(counted) > before
-    assert counted == [str(at + 1) for at in range(len(counted))]
 
 
 @pytest.mark.parametrize("has_core", [True, False])

@@ -9,6 +9,7 @@ FOLDER = Path(__file__).parent.parent / "sim"
 INTERFACE = tuple(
     f"trio_dynomite.testing.{name}" for name in ("sim_cluster", "sim_client", "stories", "storms")
 )
+HELPERS = ("tests.caching", "tests.items", "tests.polls", "tests.several_keys")
 INSIDE = {"coordinator", "engine", "front", "roster", "raw", "session", "monkeypatch", "MonkeyPatch", "mock"}
 
 
@@ -17,11 +18,7 @@ def reaches_inside(source):
         if isinstance(node, ast.Import | ast.ImportFrom):
             names = [f"{getattr(node, 'module', '')}.{one.name}".lstrip(".") for one in node.names]
             ours = [name for name in names if name.startswith(("trio_dynomite", "tests", "unittest"))]
-            yield from [
-                name
-                for name in ours
-                if not name.startswith((*INTERFACE, "tests.caching", "tests.items", "tests.polls"))
-            ]
+            yield from [name for name in ours if not name.startswith((*INTERFACE, *HELPERS))]
         elif isinstance(node, ast.Attribute):
             is_own = isinstance(node.value, ast.Name) and node.value.id == "self"
             is_private = node.attr.startswith("_") and not node.attr.endswith("__") and not is_own
@@ -32,7 +29,7 @@ def reaches_inside(source):
 
 def test_simulations_use_only_the_interface():
     """Those in `planted/` patch the code on purpose."""
-    paths = [*FOLDER.glob("test_*.py"), FOLDER.parent / "items.py"]
+    paths = [*FOLDER.glob("test_*.py"), FOLDER.parent / "items.py", FOLDER.parent / "several_keys.py"]
     found = {path.name: set(reaches_inside(path.read_text())) for path in paths}
 
     assert found

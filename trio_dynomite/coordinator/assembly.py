@@ -33,7 +33,6 @@ from trio_dynomite.coordinator.limits.garbage import EarlyCollection
 from trio_dynomite.coordinator.limits.load import Load
 from trio_dynomite.coordinator.limits.remote_evictions import RemoteEvictions
 from trio_dynomite.coordinator.link_events import LinkEvents
-from trio_dynomite.coordinator.locks.freezes import Freezes
 from trio_dynomite.coordinator.locks.messages import Post
 from trio_dynomite.coordinator.locks.participant import Participant
 from trio_dynomite.coordinator.locks.parts import Locks
@@ -296,11 +295,8 @@ def _add_locks(coordinator: Coordinator) -> None:
     post = Post(
         coordinator.roster, coordinator.table, coordinator.executor, coordinator.sender, coordinator.deadlines
     )
-    freezes = Freezes(post)
-    recalls = Recalls(post, coordinator.forwarder, freezes)
-    txn_coordinator = TxnCoordinator(
-        router, post, freezes, coordinator.load, coordinator.disk, coordinator.messages
-    )
+    recalls = Recalls(post, coordinator.forwarder)
+    txn_coordinator = TxnCoordinator(router, post, coordinator.load, coordinator.disk, coordinator.messages)
     spanning = Spanning(
         router,
         coordinator.roster,
@@ -310,7 +306,7 @@ def _add_locks(coordinator: Coordinator) -> None:
         coordinator.parking,
     )
     participant = coordinator.walker.surveyor.participant = Participant(post, recalls, coordinator.disk)
-    router.locks = Locks(spanning, txn_coordinator, participant, recalls, freezes)
+    router.locks = Locks(spanning, txn_coordinator, participant, recalls)
     coordinator.own.flags |= Ability.KEY_LOCKS | Ability.EXCERPTS
     coordinator.calls.locked_among = recalls.locked_among
     coordinator.quorums.on_lock = recalls.read_again

@@ -41,7 +41,6 @@ from trio_dynomite.protocol import replies
 from trio_dynomite.storage.keyspace import StoreKeyspace
 
 if TYPE_CHECKING:
-    from trio_dynomite.coordinator.locks.freezes import Frozen
     from trio_dynomite.coordinator.replication.gate import WriteGate
     from trio_dynomite.coordinator.replication.read_repair import ReadRepair
     from trio_dynomite.coordinator.requests.request import Caller, Request
@@ -239,10 +238,4 @@ class Dispatcher:
 
     def are_free(self, keys: list[bytes]) -> bool:
         """As in `Router`."""
-        locks = self.locks
-        return locks is None or (locks.recalls.are_free(keys) and not locks.freezes.has_any(keys))
-
-    def freeze(self, parts: dict[ReplicaSet, list[bytes]], then: Callable[[], None]) -> Frozen:
-        """As in `Router`."""
-        assert self.locks is not None
-        return self.locks.freezes.ask(self.table.of_key(self.locks.spanning.commit_log), parts, then)
+        return self.locks is None or self.locks.recalls.are_free(keys)

@@ -20,7 +20,7 @@ NOWHERE = b"\xff{db9999999999}"
 """The prefix of a hidden database that no datacenter has, and so no record."""
 GROUP = b"\xff{db0}{"
 """Begins the name of a group (`coordinator/locks/groups.py`), and that of no key. It goes on with a hash tag
-of two bytes for the group's first slot, a brace, two bytes with its last slot, and its keys."""
+of two bytes for the group's first slot, a brace, two bytes with its last slot, its purpose and its keys."""
 LAST_SLOT = slice(len(GROUP) + 3, len(GROUP) + 5)
 RESTORING = b"trio-dynomite:restoring"
 """The key that names a backup while that is restored."""

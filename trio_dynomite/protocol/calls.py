@@ -1094,21 +1094,6 @@ class Recall(NodeCall):
     """Only the keys whose participant lacks effects. The others follow when no request needs them."""
 
 
-class Freeze(NodeCall):
-    """Lets the writes of some keys wait (`coordinator/locks/freezes.py`). The answer is True when they do."""
-
-    name = b"freeze"
-    reader: tuple[int, int]
-    keys: list[bytes]
-
-
-class Thaw(NodeCall):
-    """Ends that."""
-
-    name = b"thaw"
-    reader: tuple[int, int]
-
-
 def _subclasses(base: Any) -> list[Any]:
     return [form for child in base.__subclasses__() for form in (child, *_subclasses(child))]
 

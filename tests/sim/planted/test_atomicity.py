@@ -30,9 +30,9 @@ def split_writes(patch: pytest.MonkeyPatch) -> None:
 def read_once(patch: pytest.MonkeyPatch) -> None:
     honest = DoubleRead._end_round
 
-    def end_round(self: DoubleRead, replies: list[bytes]) -> None:
-        self._first = replies
-        honest(self, replies)
+    def end_round(self: DoubleRead) -> None:
+        self._first = self._replies
+        honest(self)
 
     patch.setattr(DoubleRead, "_end_round", end_round)
 

@@ -4,7 +4,7 @@ from types import MappingProxyType
 
 import pytest
 
-from tests.sim.test_atomic_commands import KEYS, MGET, SIX, mset
+from tests.several_keys import KEYS, MGET, SIX, mset
 from trio_dynomite.coordinator.forwarding import serving
 from trio_dynomite.coordinator.locks import job, ledger, spanning, txn_coordinator
 from trio_dynomite.coordinator.requests.internal_commands import INTERNAL, WITH_DIGEST

@@ -5,8 +5,8 @@ from typing import Any
 
 import pytest
 
-from tests.sim.test_atomic_commands import mset
-from trio_dynomite.coordinator.locks.groups import is_divided, keys_of, names_of_groups
+from tests.several_keys import mset
+from trio_dynomite.coordinator.locks.groups import Purpose, is_divided, keys_of, names_of_groups
 from trio_dynomite.coordinator.locks.messages import Post
 from trio_dynomite.data.databases import commit_log_of, hidden_prefix, slots_of_lock
 from trio_dynomite.protocol.calls import Apply
@@ -36,10 +36,10 @@ def test_each_slot_has_a_tag() -> None:
 def test_names_have_all_keys_once_and_hold_back_the_collection_of_their_slots() -> None:
     ring, finer = _ring(2), _ring(7)
     keys = [b"", b"}", *[b"key%d" % number for number in range(3000)]]
-    names, hidden = names_of_groups(keys, ring), Hidden()
+    names, hidden = names_of_groups(keys, Purpose.READ, ring), Hidden()
 
     assert sorted([key for name in names for key in keys_of(name)]) == sorted(keys)
-    assert names == names_of_groups(keys[::-1], ring)
+    assert names == names_of_groups(keys[::-1], Purpose.READ, ring)
     for name in names:
         slots = [*map(redis_slot, keys_of(name))]
         assert slots_of_lock(redis_slot(name), name) == range(min(slots), max(slots) + 1)

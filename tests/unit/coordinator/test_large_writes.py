@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from tests.sim.test_atomic_commands import CLUSTERS, SIX, mset, repeat, started
+from tests.several_keys import CLUSTERS, SIX, mset, repeat, started
 from trio_dynomite.testing.sim_client import Command
 from trio_dynomite.testing.sim_cluster import SimCluster
 

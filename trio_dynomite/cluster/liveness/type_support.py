@@ -15,7 +15,9 @@ from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.storage.store import Store
 
 _HAS_TYPES, _ENCODES_ANEW = int(Ability.DATA_TYPES), int(Ability.ENCODES_ANEW)
-_SEARCH, _EXCERPTS = int(Ability.SEARCH), int(Ability.EXCERPTS)
+_SEARCH = int(Ability.SEARCH)
+_GROUPS = int(Ability.EXCERPTS | Ability.SEARCH)
+"""Group locks came with excerpts. Like search, they need a node that has no storage server."""
 _BOTH = _HAS_TYPES | _ENCODES_ANEW
 _PASSES_THROUGH = "ERR this data type does not work in a plain cache (redis.stamps)"
 _TOO_OLD = "ERR {} runs a version that lacks this data type; upgrade all nodes to 0.5.0 or later first"
@@ -38,8 +40,7 @@ class TypeSupport:
     may_splice: bool = False
     """Whether all members, also those that are down, are known to take splices."""
     may_group_locks: bool = False
-    """Whether they are known to understand `coordinator/locks/groups.py`, and to need no storage server to
-    divide a group."""
+    """Whether they are known to have `coordinator/locks/groups.py`."""
 
     def __attrs_post_init__(self) -> None:
         self.own.flags |= _HAS_TYPES | _SEARCH * self.can_index
@@ -52,7 +53,7 @@ class TypeSupport:
 
     def hear(self, before: int, flags: int) -> None:
         """Follow the flags of a peer's report."""
-        if (before ^ flags) & (_BOTH | _SEARCH | _EXCERPTS) or not before:
+        if (before ^ flags) & (_BOTH | _GROUPS) or not before:
             self.update()
 
     def update(self) -> None:
@@ -61,9 +62,7 @@ class TypeSupport:
         own.flags = own.flags & ~_ENCODES_ANEW | _ENCODES_ANEW * self.store.encodes_anew
         flags = {peer: peer.reported.flags for peer in self.peers}
         self.may_splice = all([one & _BOTH == _HAS_TYPES for one in (own.flags, *flags.values())])
-        self.may_group_locks = all(
-            [one & _EXCERPTS and one & _SEARCH for one in (own.flags, *flags.values())]
-        )
+        self.may_group_locks = all([one & _GROUPS == _GROUPS for one in (own.flags, *flags.values())])
         old = [peer.name for peer, one in flags.items() if one and not one & _HAS_TYPES and peer.is_up]
         unable = [peer.name for peer, one in flags.items() if one and not one & _SEARCH and peer.is_up]
         unable = unable if self.can_index else ["this node"]

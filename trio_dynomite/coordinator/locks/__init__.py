@@ -20,5 +20,5 @@ that each of these rules is needed:
    acknowledged may still replace what it builds on (`copies.py`). So its lock sends no excerpt.
 9. A transaction coordinator drops its copies if another may have come between (`routing/term.py`).
 
-A large MSET or DEL locks its keys in **groups** (`groups.py`). For these rules, a group counts as one key.
+A large MSET, DEL or read locks its keys in **groups** (`groups.py`). For these rules, a group is one key.
 """

@@ -11,13 +11,11 @@ from trio_dynomite.cluster.links.acceptor import Answer
 from trio_dynomite.cluster.links.clocks import PROMPT_S
 from trio_dynomite.cluster.replication.batch import nothing_done
 from trio_dynomite.coordinator.locks.copies import SAMPLE, Draw
-from trio_dynomite.coordinator.locks.groups import names_of_groups
+from trio_dynomite.coordinator.locks.groups import Purpose, names_of_groups
 from trio_dynomite.coordinator.locks.ledger import Ledger
 from trio_dynomite.coordinator.locks.messages import WINDOW
 from trio_dynomite.coordinator.locks.search import Search, StandIns
-from trio_dynomite.coordinator.requests.internal_commands import (
-    KEYS_MAX,
-)
+from trio_dynomite.coordinator.requests.internal_commands import KEYS_MAX
 from trio_dynomite.coordinator.requests.request import Request
 
 if TYPE_CHECKING:
@@ -47,8 +45,11 @@ class Job(Request):
     """The keys that it has declared, and those that its trials have found; or the names of their groups."""
     grouped: Set[bytes] = frozenset()
     """The keys in these groups."""
+    purpose: Purpose | None = None
     ring: Ring | None = None
     """The ring for which they were grouped."""
+    in_the_way: list[bytes] | None = None
+    """The other groups that have some of them. None: it has not looked yet."""
     post: Post = field(kw_only=True)
     extents: dict[bytes, Extent] = field(factory=dict)
     """For the keys of which excerpts are enough, how much it needs."""
@@ -129,10 +130,10 @@ class Job(Request):
         return self.grouped or self.keys
 
     def group(self) -> None:
-        """Put its keys into groups that the present ring does not divide."""
-        if self.ring is not (ring := self.post.table.ring):
-            self.ring, self.keys = ring, dict.fromkeys(names_of_groups(self.grouped, ring))
-            self.asked, self.missing = [], []
+        """If it has groups, make those that the present ring does not divide."""
+        if self.purpose is not None and self.ring is not (ring := self.post.table.ring):
+            self.ring, self.keys = ring, dict.fromkeys(names_of_groups(self.grouped, self.purpose, ring))
+            self.asked, self.missing, self.in_the_way = [], [], None
 
     def must_leave_to(self, earlier: Job) -> bool:
         """Whether it may not even ask for locks while that request with groups waits.
@@ -184,12 +185,25 @@ class Job(Request):
     def acquire(self, ledger: Ledger) -> list[bytes]:
         """Lock the keys that it lacks, or begin to collect them. Return the first ones."""
         lacking = self._lacking(ledger, self.keys)
+        if lacking and self.grouped and not self._make_way(ledger):
+            return lacking
         if len(lacking) > WINDOW:
             self.collections += not self.is_collecting
             self.asked, self.missing = [], self.post.in_order_of_slots(lacking)
             return self.missing[:WINDOW]
         ledger.want(lacking, self.extents)
         return lacking
+
+    def _make_way(self, ledger: Ledger) -> bool:
+        """Give back the groups in its way. Return whether all are back.
+
+        Participants would recall them, too, but only a few at a time."""
+        if self.in_the_way is None:
+            self.in_the_way = [name for name in ledger.groups_with(self.grouped) if name not in self.keys]
+        self.in_the_way = [name for name in self.in_the_way if name in ledger.locks]
+        if self.in_the_way:
+            ledger.give_back(self.in_the_way, lambda answer: None)
+        return not self.in_the_way
 
     def collect(self, ledger: Ledger, window: int) -> None:
         """Ask for more keys when half of the window has come, so that calls stay large."""

@@ -28,7 +28,7 @@ from trio_dynomite.storage.gate import AfterCommit
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.locks.commit_log import CommitLog
     from trio_dynomite.coordinator.locks.copies import Copies, Run
-    from trio_dynomite.coordinator.locks.groups import GroupCopies
+    from trio_dynomite.coordinator.locks.group_copies import GroupCopies
     from trio_dynomite.coordinator.locks.messages import Post
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
@@ -274,7 +274,8 @@ class Ledger:
     def give_back(self, keys: Collection[bytes], answer: Reply) -> bool:
         """Return recalled keys, and answer when their participants have them. False: they must wait for their
         effects, and no request may use them meanwhile."""
-        if not self._are_in_no_group(keys):
+        if groups := self.groups_with(keys):
+            self._return_groups(groups)
             return False
         locks = [self._lock(key) for key in keys]
         for lock in locks:
@@ -287,12 +288,13 @@ class Ledger:
         gather(asks, lambda answers: answer(answers.count(True) == len(asks) or None))
         return True
 
-    def _are_in_no_group(self, keys: Iterable[bytes]) -> bool:
-        """Whether these keys may be locked or unlocked by themselves. If not, their groups are returned."""
-        groups = {self._group_of[key]: None for key in keys if key in self._group_of}
-        for name in groups:
+    def groups_with(self, keys: Iterable[bytes]) -> list[bytes]:
+        """Return the groups that keep these keys from being locked or unlocked by another name."""
+        return [*{self._group_of[key]: None for key in keys if key in self._group_of}]
+
+    def _return_groups(self, names: list[bytes]) -> None:
+        for name in names:
             self.give_back([name], lambda answer: None)
-        return not groups
 
     # Calls
 
@@ -307,7 +309,7 @@ class Ledger:
         """Send what is due. `number` is that of the last request. `needed` has the keys of waiting ones, and
         `collected` those of the ones that lock very many."""
         asked = [key for key in self._wanted if key in needed or key in collected]
-        self._are_in_no_group(asked)
+        self._return_groups(self.groups_with(asked))
         wanted = [key for key in asked if key not in self._leaving]
         self._urgent.update({key: None for key in wanted if self._lock(key).effects})
         locks = self.locks
@@ -450,7 +452,7 @@ class Ledger:
                 lock = self.locks[key]
                 if is_group(key):
                     lock.serves = 0 if self._has_call_on_key(key) else serves
-                    self.groups.found[key] = copy.record or b""
+                    self.groups.copies[key] = copy.record or b""
                     self._note_group(key)
                 else:
                     lock.serves = serves if self.copies.take(key, copy, extent) else 0
@@ -511,6 +513,6 @@ class Ledger:
 
         for key in keys:
             self.locks[key].serves = 0
-            self.groups.found.pop(key, None)
+            self.groups.copies.pop(key, None)
         kept = [key for key in keys if self.copies.leave(key, self._now_s)]
         self._call(replica_set, UnlockKeys(self._fencing_token(), keys, kept), given, also)

@@ -14,13 +14,15 @@ from typing import TYPE_CHECKING
 from attrs import define, field
 
 from trio_dynomite.cluster.replication.batch import Batch
+from trio_dynomite.coordinator.locks.group_copies import look_up
 from trio_dynomite.coordinator.locks.groups import (
+    Purpose,
     is_divided,
     is_group,
     keys_of,
     keys_of_all,
-    look_up,
     on_single_keys,
+    purpose_of,
 )
 from trio_dynomite.coordinator.locks.messages import bodies_of, effects_of, may_write
 from trio_dynomite.coordinator.locks.trails import Trails
@@ -135,10 +137,8 @@ class Participant:
                 else:
                     expire_before_lock(store, name, keyspace.now_ms)
                     locked.copies.append(self._copy(slot, name, kept, inherited_until, extent))
-                    # A replica acknowledges an offer when it has this version: the transaction coordinator
-                    # reads no other.
-                    offer = mixed(store.digest_here(slot, name))
-                    keyspace.add_effect(OFFER, slot, name, keyspace.clock.last >> NODE_BITS, offer, 0)
+                if not is_group(name) or purpose_of(name) is not Purpose.REPLACE:
+                    self._offer(keys_of(name))
                 self._write_lock(slot, name, call.fencing_token)
             locked.stamp = pack(keyspace.clock.last)
 
@@ -147,6 +147,15 @@ class Participant:
         self.post.write(
             replica_set, change, lambda failure: answer(None if failure else locked), for_all=True
         )
+
+    def _offer(self, keys: list[bytes]) -> None:
+        """A replica acknowledges an offer when it has this version: the transaction coordinator reads no
+        other."""
+        keyspace, store = self.post.roster.keyspace, self.post.roster.store
+        clock = keyspace.clock.last >> NODE_BITS
+        for key in keys:
+            slot = store.slot_of(key)
+            keyspace.add_effect(OFFER, slot, key, clock, mixed(store.digest_here(slot, key)), 0)
 
     def _other_locks(self, names: list[bytes], keys: list[bytes]) -> list[bytes]:
         """Return the locks that have some of these keys, and none of these names."""

@@ -2,7 +2,6 @@
 
 from attrs import frozen
 
-from trio_dynomite.coordinator.locks.freezes import Freezes
 from trio_dynomite.coordinator.locks.participant import Participant
 from trio_dynomite.coordinator.locks.recalls import Recalls
 from trio_dynomite.coordinator.locks.spanning import Spanning
@@ -17,16 +16,14 @@ class Locks:
     txn_coordinator: TxnCoordinator
     participant: Participant
     recalls: Recalls
-    freezes: Freezes
 
     @property
     def is_busy(self) -> bool:
         """Whether a tick may have work."""
-        return self.txn_coordinator.is_busy or self.recalls.is_busy or self.freezes.is_busy
+        return self.txn_coordinator.is_busy or self.recalls.is_busy
 
     def tick(self) -> None:
         """Do the periodic work."""
-        self.freezes.tick()
         self.txn_coordinator.tick()
         self.recalls.tick()
         self.participant.trails.tick()

@@ -18,8 +18,9 @@ from attrs import define, field
 
 from trio_dynomite.cluster.links.link import NO_LANE
 from trio_dynomite.coordinator.forwarding.group import Group
-from trio_dynomite.coordinator.locks.groups import is_divided, is_group, keys_of
+from trio_dynomite.coordinator.locks.groups import Purpose, is_divided, is_group, keys_of, purpose_of
 from trio_dynomite.coordinator.locks.messages import WINDOW
+from trio_dynomite.coordinator.requests.internal_commands import BLOCKED_BY_LOCK, LARGE, WITH_DIGEST
 from trio_dynomite.coordinator.requests.request import options_of
 from trio_dynomite.data.databases import hidden_prefix, slots_of_lock
 from trio_dynomite.protocol.calls import Recall
@@ -29,7 +30,6 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.commands.spec import CommandSpec
     from trio_dynomite.coordinator.forwarding.forward import Forward, Forwarder
-    from trio_dynomite.coordinator.locks.freezes import Freezes
     from trio_dynomite.coordinator.locks.messages import Post
     from trio_dynomite.coordinator.requests.lanes import Lane
     from trio_dynomite.coordinator.requests.request import Caller
@@ -63,7 +63,6 @@ class Recalls:
 
     post: Post
     forwarder: Forwarder
-    freezes: Freezes
     locks: dict[bytes, tuple[bytes, ...]] = field(init=False)
     """For each locked key, the names of its locks: the key itself, or a group. All but one are outdated."""
     written_s: dict[bytes, float] = field(factory=dict)
@@ -164,10 +163,6 @@ class Recalls:
     def holds(self, replica_set: ReplicaSet, spec: CommandSpec, args: list[bytes], caller: Caller) -> bool:
         """Whether a command that would run here now must wait. If so, its reply comes later."""
         keys = spec.all_keys(self.post.roster.keyspace, args)
-        if spec.write and replica_set.is_ready and self.freezes.has_any(keys):
-            request = self.forwarder.hold(replica_set, spec, args, caller, goes_first=True)
-            self.freezes.commands.append(request.resume)
-            return True
         if self.are_free(keys):
             return False
         of_key = self.post.table.of_key
@@ -176,11 +171,18 @@ class Recalls:
         if self.are_free(keys):
             return False
         request = self.forwarder.hold(replica_set, spec, args, caller, goes_first=replica_set.is_ready)
-        if replica_set.is_ready:
-            self._wait(replica_set, keys, request.resume, request.lane)
-        else:
+        if not replica_set.is_ready:
             self._ask_primary(replica_set, request)
+        elif spec is WITH_DIGEST and args[1] == LARGE and self._has_large_write(keys):
+            self.post.roster.turn.soon(partial(request.done, BLOCKED_BY_LOCK))
+        else:
+            self._wait(replica_set, keys, request.resume, request.lane)
         return True
+
+    def _has_large_write(self, keys: list[bytes]) -> bool:
+        """Not a large read: if these sent each other to the transaction coordinator, that might never end."""
+        names = {name for key in keys for name in self.locks.get(key, ())}
+        return Purpose.REPLACE in map(purpose_of, filter(is_group, names))
 
     def read_again(
         self, replica_set: ReplicaSet, spec: CommandSpec, args: list[bytes], keys: list[bytes], caller: Caller

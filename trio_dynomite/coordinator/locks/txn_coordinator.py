@@ -25,7 +25,8 @@ from trio_dynomite.cluster.replication.batch import nothing_done
 from trio_dynomite.coordinator.limits.eviction import refusal_when_full
 from trio_dynomite.coordinator.locks.commit_log import CommitLog
 from trio_dynomite.coordinator.locks.copies import SAMPLE, Copies, Draw, Run
-from trio_dynomite.coordinator.locks.groups import GroupCopies, is_for_groups, keys_of_all
+from trio_dynomite.coordinator.locks.group_copies import GroupCopies
+from trio_dynomite.coordinator.locks.groups import Purpose, keys_of_all, purpose_of_request
 from trio_dynomite.coordinator.locks.job import NOT_LOCKED, Job
 from trio_dynomite.coordinator.locks.ledger import Ledger
 from trio_dynomite.coordinator.locks.messages import WINDOW, level_on, may_write
@@ -35,6 +36,7 @@ from trio_dynomite.coordinator.requests.internal_commands import (
     KEYS_MAX,
     extents_of,
     inner_of,
+    is_large,
     note_passed,
 )
 from trio_dynomite.coordinator.requests.request import over_limit
@@ -51,7 +53,6 @@ if TYPE_CHECKING:
     from trio_dynomite.commands.spec import CommandSpec
     from trio_dynomite.coordinator.limits.full_disk import FullDisk
     from trio_dynomite.coordinator.limits.load import Load
-    from trio_dynomite.coordinator.locks.freezes import Freezes
     from trio_dynomite.coordinator.locks.messages import Post
     from trio_dynomite.coordinator.replication.messages import HeldMessages
     from trio_dynomite.coordinator.requests.request import Caller
@@ -106,15 +107,12 @@ class TxnCoordinator:
 
     router: Router
     post: Post
-    freezes: Freezes
     load: Load
     disk: FullDisk
     messages: HeldMessages
     ledger: Ledger | None = None
     """Its locks, while this node is the ready primary of the commit log."""
     _queue: list[Job | Recalled] = field(factory=list)
-    _frozen: set[bytes] = field(factory=set)
-    """The names of the requests that wait for the end of a freeze."""
     _numbers: int = 0
     _collecting: int = 0
     """How many requests have collected keys in the last turn."""
@@ -148,28 +146,22 @@ class TxnCoordinator:
         job.write_level, deadlines, turn = level, self.post.deadlines, self.router.turn
         job.deadline_s = deadlines.within(job.until_ms, turn, job.deadline_s)
         job.since_s = turn.mono_s
-        if self._may_group and is_for_groups(inner, len(keys)):
-            job.grouped = frozenset(keys)
-        else:
+        if self._may_group and is_large(len(keys)):
+            job.purpose = purpose_of_request(inner, inner_args)
+        if job.purpose is None:
             job.extents = extents_of(inner, inner_args)
-        job.begin(self.load, deadlines, turn.mono_s)
-        if not self.freezes.keys.isdisjoint(keys) or job.after in self._frozen:
-            self._frozen.add(job.name)
-            self.freezes.transactions.append(partial(self._add, job))
         else:
-            self._add(job)
+            job.grouped = frozenset(keys)
+        job.begin(self.load, deadlines, turn.mono_s)
+        self._queue.append(job)
+        if self.ledger is not None and len(job.keys) <= WINDOW and not job.grouped:
+            self.ledger.expect(job.keys, job.extents)
+        self.wake()
         return None
 
     @property
     def _may_group(self) -> bool:
         return self.post.table.ring.partitioner.name == SLOTS and self.post.roster.types.may_group_locks
-
-    def _add(self, job: Job) -> None:
-        self._frozen.discard(job.name)
-        self._queue.append(job)
-        if self.ledger is not None and len(job.keys) <= WINDOW and not job.grouped:
-            self.ledger.expect(job.keys, job.extents)
-        self.wake()
 
     def _why_not(self, keys: Iterable[bytes], level: Level) -> bytes | None:
         """Return the error if the commit log or some keys have too few replicas."""
@@ -233,7 +225,7 @@ class TxnCoordinator:
                     self.post,
                     CommitLog(self.post, replica_set),
                     Copies(self.post.executor, replica_set),
-                    GroupCopies(self.router.keyspace),
+                    GroupCopies(self.post.executor),
                     self.wake,
                 )
 
@@ -279,8 +271,7 @@ class TxnCoordinator:
                 self._queue.append(one)
                 continue
             if isinstance(one, Job):
-                if one.grouped:
-                    one.group()
+                one.group()
                 is_next = not one.is_collecting and one.after not in names
                 is_first = is_next and behind.isdisjoint(one.real_keys)
                 is_over = is_first and one.is_awaited and self._run(ledger, one, queue, done)
@@ -375,8 +366,10 @@ class TxnCoordinator:
         if refusal is not None:
             job.done(refusal)
             return True
-        if job.grouped:
-            run: Run | bytes | None = ledger.groups.run(spec, args, job.keys)
+        if job.purpose is Purpose.REPLACE:
+            run: Run | bytes | None = ledger.groups.replace(spec, args, job.keys)
+        elif job.grouped:
+            run = ledger.groups.read(spec, args, job.resp, job.keys)
         else:
             self.disk.eviction.participants_are_full = is_full
             run = self._run_on_copies(ledger, job, (spec, args), later)

@@ -211,6 +211,10 @@ class Guests:
     _own: list[tuple[int, bytes, Record | None]] = field(factory=list)
 
     def __enter__(self) -> None:
+        self.arrive()
+
+    def arrive(self) -> None:
+        """Put them in place."""
         store, now_ms = self.keyspace.store, self.keyspace.now_ms
         for key, record in self.records.items():
             if isinstance(record[COUNTS], Cells) and record[COUNTS].sweep(now_ms):

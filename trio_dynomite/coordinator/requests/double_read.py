@@ -4,8 +4,9 @@ All reads run twice, each with the digest of its records, and the second round b
 ended. A quorum read waits for locked keys, and sees all that was committed before it began. A write changes
 the digest, even if it restores the value or deletes a key again. So if both rounds agree, all records were
 current between them, whichever nodes have answered. Otherwise, the transaction coordinator runs the reads.
-Its locks cost a write for each key, so a large read first tries again while its keys are frozen
-(`locks/freezes.py`).
+
+A large read has many parts, and each could wait for another large write. So it goes to the transaction
+coordinator as soon as one of them meets such a write.
 
 `forwarding/joint_reads.py` does the same for the native core.
 
@@ -20,9 +21,12 @@ from attrs import define, field
 
 from trio_dynomite.coordinator.requests import primary_reads
 from trio_dynomite.coordinator.requests.internal_commands import (
+    BLOCKED_BY_LOCK,
     CROSS_SLOT,
+    LARGE,
     TRANSACTION,
     WITH_DIGEST,
+    is_large,
     pack_transaction,
     without_digest,
 )
@@ -32,19 +36,14 @@ from trio_dynomite.protocol.arrays import elements
 from trio_dynomite.protocol.replies import is_error
 
 if TYPE_CHECKING:
-    from trio_dynomite.coordinator.locks.freezes import Frozen
     from trio_dynomite.coordinator.requests.router import Router
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
     from trio_dynomite.model import Level
 
-_NO_DIGEST = (CROSS_SLOT, b"-ERR unknown command")
-"""The ring has changed, or the node is of 0.5.0."""
+_NO_DIGEST = (BLOCKED_BY_LOCK, CROSS_SLOT, b"-ERR unknown command")
+"""It has met a large write, the ring has changed, or the node is of 0.5.0."""
 _WORDS_AT_ONCE = 2000
-"""After a large write, more keys could not be unlocked within the timeout of one read."""
-_LOCKS_MAX = 500
-"""A read of more keys freezes them."""
-_FROZEN_ROUNDS = 4
-"""The first ones may still meet writes that were under way."""
+"""More could not be read, or unlocked, within the timeout of one read."""
 
 
 @define(eq=False)
@@ -62,22 +61,22 @@ class DoubleRead:
     """Those of the client, if earlier requests may be under way."""
     split: Callable[[bytes], list[bytes]] = elements
     """Finds the replies in that of a transaction."""
+    _keys: list[bytes] = field(init=False)
     _first: list[bytes] | None = field(default=None, init=False)
+    """The replies of the first round, once that has ended."""
     _replies: list[bytes] = field(factory=list, init=False)
     """Those of the reads that this round has begun."""
     _missing: int = field(default=0, init=False)
-    _frozen: Frozen | None = field(default=None, init=False)
-    _frozen_rounds: int = field(default=0, init=False)
+    _failure: bytes | None = field(default=None, init=False)
+    _needs_locks: bool = field(default=False, init=False)
 
     def start(self) -> None:
-        """Run a round."""
-        self._replies = []
+        """Begin the first round."""
+        self._keys = [*{key: None for _, read in self.reads for key in WITH_DIGEST.keys([b"", b"", *read])}]
         self._read_next()
 
     def _read_next(self) -> None:
         """Run the next reads, and go on when all have their replies."""
-        if self._frozen is not None:
-            self._frozen.renew()
         self._missing, words = 1, 0
         while words < _WORDS_AT_ONCE and len(self._replies) < len(self.reads):
             replica_set, read = self.reads[len(self._replies)]
@@ -87,7 +86,7 @@ class DoubleRead:
         self._one_less()
 
     def _submit(self, replica_set: ReplicaSet, read: list[bytes], waiter: ReplyTo) -> None:
-        args = [WITH_DIGEST.name.encode(), *read]
+        args = [WITH_DIGEST.name.encode(), LARGE if is_large(len(self._keys)) else b"", *read]
         request = Request(WITH_DIGEST, args, self.level, self.level, self.resp, self.lanes, waiter)
         if replica_set.is_retired:
             reply = self.router.submit(WITH_DIGEST, args, request)
@@ -98,57 +97,33 @@ class DoubleRead:
 
     def _replied(self, at: int, reply: bytes) -> None:
         self._replies[at] = reply
+        if reply.startswith(_NO_DIGEST):
+            self._needs_locks = True
+        elif is_error(reply):
+            self._failure = self._failure or reply
+        elif self._first is not None and reply != self._first[at]:
+            self._needs_locks = True
         self._one_less()
 
     def _one_less(self) -> None:
         self._missing -= 1
         if self._missing:
             return
-        if len(self._replies) == len(self.reads) or any(map(is_error, self._replies)):
-            self._end_round(self._replies)
-        elif self._may_freeze and self._has_met_writer:  # the rest of this round would be in vain
-            self._first = None
-            self._freeze()
-        else:
+        if self._failure is not None:
+            self._answer(self._failure)
+        elif self._needs_locks:
+            self._lock()
+        elif len(self._replies) < len(self.reads):
             self.router.turn.soon(self._read_next)
-
-    def _end_round(self, replies: list[bytes]) -> None:
-        errors = [reply for reply in replies if is_error(reply)]
-        failures = [error for error in errors if not error.startswith(_NO_DIGEST)]
-        first, self._first = self._first, replies
-        self._frozen_rounds += self._frozen is not None
-        may_go_on = not errors and replies != first
-        if may_go_on and (first is None or 0 < self._frozen_rounds < _FROZEN_ROUNDS):
-            self.start()
-        elif may_go_on and self._may_freeze and len(self._keys) > _LOCKS_MAX:
-            self._freeze()
         else:
-            if self._frozen is not None:
-                self._frozen.thaw()
-            if failures:
-                self._answer(failures[0])
-            elif replies == first:
-                self.then([without_digest(reply) for reply in replies])
-            else:
-                self._lock()
+            self._end_round()
 
-    @property
-    def _has_met_writer(self) -> bool:
-        return self._first is not None and self._replies != self._first[: len(self._replies)]
-
-    @property
-    def _may_freeze(self) -> bool:
-        return self._frozen is None and self.router.may_lock
-
-    @property
-    def _keys(self) -> list[bytes]:
-        return [*{key: None for _, read in self.reads for key in WITH_DIGEST.keys([b"", *read])}]
-
-    def _freeze(self) -> None:
-        parts: dict[ReplicaSet, list[bytes]] = {}
-        for replica_set, read in self.reads:
-            parts.setdefault(replica_set, []).extend(WITH_DIGEST.keys([b"", *read]))
-        self._frozen = self.router.freeze(parts, self.start)
+    def _end_round(self) -> None:
+        if self._first is None:
+            self._first, self._replies = self._replies, []
+            self._read_next()
+        else:
+            self.then([without_digest(reply) for reply in self._replies])
 
     def _lock(self) -> None:
         """Run the reads as a transaction. That sees only what the primaries of this datacenter have."""

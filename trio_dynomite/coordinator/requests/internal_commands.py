@@ -29,6 +29,7 @@ from trio_dynomite.data.uses import Use
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import NULL, NULL_ARRAY, OK, array, bulk, error, integer
 from trio_dynomite.storage.undo import Undo
+from trio_dynomite.topology.partitioner import SLOT_COUNT
 
 _encode = msgspec.msgpack.Encoder().encode
 _decode = msgspec.msgpack.Decoder().decode
@@ -49,6 +50,13 @@ CROSS_SLOT = error("CROSSSLOT Keys in request don't hash to the same slot")
 KEYS_MAX = 100_000
 """The most keys that one request may lock."""
 _PASSED_MAX = 10_000
+_SLOTS_A_KEY = 16
+"""A request with fewer keys takes single locks, which can serve the next transaction, too."""
+
+
+def is_large(keys: int) -> bool:
+    """Whether a request on so many keys is worth the locks of `locks/groups.py`."""
+    return keys * _SLOTS_A_KEY > SLOT_COUNT
 
 
 @define(eq=False)
@@ -86,12 +94,8 @@ def _probe(ks: Any, args: list[bytes]) -> bytes:
     return OK
 
 
-def _keys_of_read(args: list[bytes]) -> list[bytes]:
-    return _keys_within([b"", *args])
-
-
 def _with_digest(ks: Any, args: list[bytes]) -> bytes:
-    return integer(ks.store.digests_of([_keys_of_read(args)])[0]) + _run_all(ks, [args[1:]], may_write=False)
+    return integer(ks.store.digests_of([_keys_within(args)])[0]) + _run_all(ks, [args[2:]], may_write=False)
 
 
 def without_digest(reply: bytes) -> bytes:
@@ -314,8 +318,10 @@ OWNED = _spec("\0owned", "write", _records, first=1, last=-1)
 """Like RECORDS, from the keys' primary."""
 PROBE = _spec("\0probe", "readonly", _probe, first=1, last=-1)
 """Does nothing. At a quorum level, its reply means that this node's copy of the keys is current."""
-WITH_DIGEST = _spec("\0with_digest", "readonly", _with_digest, keys_of=_keys_of_read)
-"""Arguments: a read. Replies with the digest of its records, and then an array with its own reply."""
+WITH_DIGEST = _spec("\0with_digest", "readonly", _with_digest, keys_of=_keys_within)
+"""Arguments: LARGE or nothing, then a read. Replies with the digest of its records, and then an array with
+the read's own reply. The part of a large read gets BLOCKED_BY_LOCK if a large write has one of its keys."""
+LARGE = b"large"
 DIGEST = _spec("\0digest", "readonly", lambda ks, args: NULL[ks.resp])
 """Ends a group of reads. If the native core runs all in one step, it replies with their records' digest."""
 TRANSACTION = _spec("\0transaction", "write", _transaction, keys_of=lambda args: args[2:])
@@ -362,6 +368,16 @@ def only_reads(spec: CommandSpec, args: list[bytes]) -> bool:
     commands = [entry for entry in _decode(args[1])[1] if isinstance(entry, list)]
     specs = [(INTERNAL.get(entry[0]) or find(entry), entry) for entry in commands]
     return all(one is None or only_reads(one, entry) for one, entry in specs)
+
+
+def reads_only_records(spec: CommandSpec, args: list[bytes]) -> bool:
+    """Whether a command or transaction needs nothing but the records of its keys, and changes none."""
+    watched, entries = _decode(args[1]) if spec is TRANSACTION else ((), [args])
+    for entry in [entry for entry in entries if isinstance(entry, list)]:
+        one = INTERNAL.get(entry[0]) or find(entry)
+        if one is None or one.write or one.script or one.patterns or one.tells_usage or not one.keys(entry):
+            return False
+    return not watched
 
 
 def extents_of(spec: CommandSpec, args: list[bytes]) -> dict[bytes, Extent]:

@@ -6,13 +6,10 @@ from trio_dynomite.coordinator.requests.lanes import NO_LANES
 from trio_dynomite.coordinator.requests.request import Caller, Request
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from trio_dynomite.cluster.replication.batch import Waiter
     from trio_dynomite.commands.spec import CommandSpec
     from trio_dynomite.coordinator.execute import Executor
     from trio_dynomite.coordinator.limits.deadlines import Deadlines
-    from trio_dynomite.coordinator.locks.freezes import Frozen
     from trio_dynomite.coordinator.requests.backend import Backend
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
     from trio_dynomite.coordinator.routing.table import RoutingTable
@@ -39,10 +36,7 @@ class Router(Protocol):
         """Whether locks on these keys would send excerpts, as far as is known. Those of 0.5.0 do not."""
 
     def are_free(self, keys: list[bytes]) -> bool:
-        """Whether no lock or freeze keeps commands away from these keys on this node."""
-
-    def freeze(self, parts: dict[ReplicaSet, list[bytes]], then: Callable[[], None]) -> Frozen:
-        """Let the writes of these keys wait, and call `then`. It needs `may_lock`."""
+        """Whether no lock keeps commands away from these keys on this node."""
 
     def submit(self, spec: CommandSpec, args: list[bytes], caller: Caller) -> bytes | None:
         """Route a command."""
