@@ -75,6 +75,32 @@ def test_a_pipeline_outlasts_the_long_work_of_the_node_that_has_locked_its_key(l
     assert replies == [1, 1, 2, 2]
 
 
+@pytest.mark.parametrize("working", ["a1", "a1 b1", "b2"])
+@pytest.mark.parametrize("has_core", [True, False])
+def test_reads_of_locked_keys_outlast_long_work(working: str, has_core: bool) -> None:
+    cluster = SimCluster.started("a1 a2 b1 b2 c1 c2", has_core=has_core)  # a1 is the transaction coordinator
+    cluster.start_proxies("p1")
+    cluster.wait(2)
+    keys = [cluster.key_of(node) for node in ("a2", "b1", "b2", "c2")]
+    key, free = keys[0], f"{{{keys[0]}}}free"
+    kinds: list[tuple[list[Any], list[Any]]] = [
+        ([f"GET {key}"], ["1"]),
+        ([f"GET {free}", f"GET {key}", f"GET {free}", f"GET {keys[3]}"], [None, "1", None, "1"]),
+        ([["MGET", *keys], ["EXISTS", *keys]], [["1"] * 4, 4]),
+        ([["EVAL_RO", "return redis.call('GET', KEYS[1])", 1, key]], ["1"]),
+    ]
+    clients = [(cluster.connect(node), *kind) for node in (*cluster.nodes, "p1") for kind in kinds]
+    for client, commands, _ in clients:
+        client.pipeline(*commands)  # that opens the links
+    assert cluster.ask("c1", ["MSET", *[word for key in keys for word in (key, 1)]]) == "OK"
+
+    cluster.work(working, 2 * LONG_S)
+    sent = [(client.send(*commands), right) for client, commands, right in clients]
+    cluster.wait(2 * LONG_S + 2)
+
+    assert [(replies, right) for replies, right in sent if replies != right] == []
+
+
 @pytest.mark.parametrize("working", ["a1", "a1 c1"])
 def test_status_calls_no_keys_unavailable_because_of_long_work(working: str) -> None:
     cluster, kinds = started(), set()

@@ -100,8 +100,9 @@ class Group(Struct, eq=False):
     count: int = 0
     """With `size`, its share of the load; 0 if its request is counted already."""
     is_over: bool = False
+    writes: bool = True
     late_s: float = inf
-    """From then on, errors among the replies to several requests may be due to their deadline."""
+    """From then on, errors among its replies may be due to their deadline."""
     request_id: int = 0
     """If it has one, an outcome query needs the fields below."""
     requests: Sequence[list[bytes]] = ()
@@ -122,8 +123,19 @@ class Group(Struct, eq=False):
         elif self.request_id and has_open_replies(joined(answer)):
             self.settle([b"" if is_unknown(reply) else reply for reply in answer], clock)
         elif (now_s := self.sender.turn.mono_s) > self.late_s and self.sender.deadlines.was_paused(now_s):
-            # Without a request id, the peer cannot return only some requests whose time long work has taken.
-            self.settle([UNDONE if is_undone(one) and is_failure(one) else one for one in answer], clock)
+            self._repeat_late(answer, clock)
+        else:
+            self.replied(answer, clock)
+
+    def _repeat_late(self, answer: Sequence[bytes], clock: int) -> None:
+        """Have the requests sent again whose time long work has taken. The peer cannot return only some.
+
+        Reads are all repeated, which keeps their order."""
+        replies = [UNDONE if is_undone(one) and is_failure(one) else one for one in answer]
+        if self.writes:
+            self.settle(replies, clock)
+        elif UNDONE in replies:
+            self.end(REFUSED)
         else:
             self.replied(answer, clock)
 
@@ -211,6 +223,8 @@ class GroupSender:
         self.counters.forwarded += 1
         if wants_request_id:
             self._give_request_id(group, options[1], [args])
+        if not writes:  # a single write comes back by itself, and keeps its place in its lane
+            group.writes, group.late_s = False, (self.turn.mono_s + until_s) / 2
         peer.link.serve(
             options, [args], place, group.answered, until_s, writes=writes, request_id=group.request_id
         )
@@ -237,17 +251,11 @@ class GroupSender:
         until_s = deadlines.watch(
             group, now_s, deadlines.within(until_ms, self.turn) if until_ms < inf else 0
         )
-        if writes:
-            if options[1]:
-                self._give_request_id(group, options[1], requests)
-                if (
-                    group.request_id
-                    and options[1] is _QUORUM
-                    and place is NO_LANE
-                    and group.replica_set.serves
-                ):
-                    self.answerable[group.request_id] = group
-            group.late_s = (now_s + until_s) / 2
+        if writes and options[1]:
+            self._give_request_id(group, options[1], requests)
+            if group.request_id and options[1] is _QUORUM and place is NO_LANE and group.replica_set.serves:
+                self.answerable[group.request_id] = group
+        group.writes, group.late_s = writes, (now_s + until_s) / 2
         link.serve(
             options, requests, place, group.answered, until_s, writes=writes, request_id=group.request_id
         )
