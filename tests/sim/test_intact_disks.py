@@ -23,6 +23,22 @@ def test_volume_that_is_mounted_again_heals_a_wiped_replica():
     check("write; stop b1 c1; wipe b1; unmount c1; start; wait 4; stop c1; mount; start; wait 4; read b1")
 
 
+def test_single_rack_with_a_new_disk_waits_while_the_other_datacenter_lacks_disks():
+    steps = """
+        stop a1; wait 1.5; write x1; wait 1; stop; unmount b1 c1; wipe x1; start; wait 5
+        expect-refused x1 must start with the former disk; stop b1 c1; mount; start; wait 5; read x1
+    """
+
+    check(steps, nodes="a1 b1 c1 x1")
+
+
+@pytest.mark.parametrize("nodes", ["a1 b1 c1 x1", "a1 a2 b1 b2 c1 c2 x1"])
+def test_single_rack_with_a_new_disk_goes_on_when_the_other_datacenter_has_recovered(nodes):
+    steps = "write x1; wait 1; backup all; kill; wipe x1; start a1 x1; wait 4; start; wait 4; read x1"
+
+    check(steps, nodes=nodes, storage="snapshots")
+
+
 def test_volume_is_an_older_copy_once_its_node_has_gone_on_without_it():
     check("""
         stop c1; unmount c1; start c1; wait 2; stop b1; wait 1.5; write a1

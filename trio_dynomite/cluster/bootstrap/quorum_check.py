@@ -118,12 +118,14 @@ class QuorumCheck:
     def _groups(self) -> set[tuple[str, ...]]:
         """The replicas of this node's ranges in its datacenter, also before a switch.
 
-        A single one has nobody to read. It waits only if a peer knows a later disk, and no other
-        datacenter has a copy."""
+        A single one has nobody to read there. With another disk, it has only what other datacenters have
+        kept, so their replicas count, too. Without any, it waits only if a peer knows a later disk."""
         node = self.roster.node
         rings = filter(None, [self.roster.own.ring, self.members.epochs.ring_in_switch])
         placements = [part.placement for ring in rings for part in ring.ranges]
         groups = {one.in_datacenter(node.datacenter) for one in placements}
+        if self.roster.own.data.is_other_disk:
+            groups |= {one.all for one in placements if one.in_datacenter(node.datacenter) == (node.name,)}
         is_last_copy = bool(self.runs.saw_later_run) and all([len(one.all) == 1 for one in placements])
         return {names for names in groups if node.name in names and (len(names) > 1 or is_last_copy)}
 
