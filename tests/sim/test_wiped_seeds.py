@@ -212,6 +212,22 @@ def test_a_new_cluster_of_wiped_nodes_reports_the_one_with_the_data_and_can_be_u
     assert refusing("a1") == refusing("c1") == []
 
 
+def test_refusal_of_a_node_that_is_no_member_leaves_the_status_soon_after_it_has_stopped():
+    cluster = on_disks(seeds="a1 b1")
+    cluster.wait(4)
+    cluster.kill("a1 b1 c1")
+    cluster.wipe("a1 b1")
+    start(cluster, "a1 b1", 6)
+    cluster.admin("a1", "/api/create")
+    start(cluster, "c1", 20)
+    assert "nodes_refuse" in cluster.problems("a1")
+
+    cluster.stop("c1")
+    cluster.wait(20)
+
+    assert "nodes_refuse" not in cluster.problems("a1")
+
+
 # A node in memory that is its own only seed, and has lost its directory, runs alone as a cache
 
 

@@ -31,8 +31,8 @@ GIVEN_UP = (
     "its data is from before `accept-loss`, `remove --force`, or a restore of most replicas: move the"
     " directory away and start the node empty. You can `import` keys from that directory"
 )
-_FOREIGN_S = 60.0
-"""A refused node that has not called for this time has stopped."""
+_FOREIGN_S = 15.0
+"""A refused node that has not called for this time has stopped. It asks its seeds every 5 s."""
 _UNMET = "this node has yet to meet its own cluster"
 _AFTER_EDIT = "after an edit of [[nodes]], that ends by itself when it reaches a node of its list"
 
