@@ -121,6 +121,13 @@ def test_disks_that_are_not_mounted_keep_their_writes():
     assert not operators_steps(outcome)
 
 
+def test_backups_that_are_restored_in_place_of_all_volumes_give_these_up():
+    steps = f"backup old; {ALL_HAVE_A_WRITE}; unmount; restore old {{}}; start"
+
+    assert keeps_counters(steps.format("a1 b1"))
+    assert not keeps_counters(steps.format("a1 b1 c1"))
+
+
 def test_backups_that_are_restored_before_any_node_starts_keep_their_writes():
     assert keeps_counters("write a1; wait 0.5; backup new; stop; wipe; restore new a1; start a1")
 

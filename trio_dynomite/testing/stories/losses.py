@@ -2,6 +2,7 @@
 
 1. All disks that had it were destroyed. That needs losses in most racks, before these have recovered. The
    checker then reads the disks that are left, also those of stopped nodes and those that are not mounted.
+   To restore a backup in place of a volume is to overwrite it, wherever the operator has put that volume.
 2. An operator has accepted the loss, and none of the nodes that the command has reached had the write.
 
 A disk has a write if it is a replica of the key, and has that record or a later acknowledged one.
@@ -126,7 +127,8 @@ class Losses:
     def excuse(self, datacenter: str, owners: Collection[str]) -> None:
         """Excuse the writes of a datacenter's clients that are on no disk of these nodes."""
         self.is_given_up = True
-        absent = [one for name, one in self.unmounted.items() if name in owners and not one.is_outdated]
+        blank = [name for name in owners if self.of.get(name, BLANK).is_blank]
+        absent = [one for name, one in self.unmounted.items() if name in blank and not one.is_outdated]
         disks = [*map(self.on, owners), *[one.stored for one in absent]]
         for item in self.clients.items:
             if item.datacenter == datacenter:
