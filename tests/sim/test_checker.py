@@ -132,6 +132,13 @@ def test_backups_that_are_restored_before_any_node_starts_keep_their_writes():
     assert keeps_counters("write a1; wait 0.5; backup new; stop; wipe; restore new a1; start a1")
 
 
+@pytest.mark.parametrize(("started", "is_kept"), [("a1", False), ("a1 b1", True)])
+def test_new_machine_in_memory_excuses_writes_only_if_it_begins_a_cache(started, is_kept):
+    steps = f"{ALL_HAVE_A_WRITE}; replace a1; unmount b1; start {started}; wait 5"
+
+    assert keeps_counters(steps, nodes="a1 b1", racks={"a": "memory"}, seeds="a1 b1") is is_kept
+
+
 def test_accepted_loss_excuses_only_what_no_running_node_has():
     steps = f"{ONLY_C1_HAS_A_WRITE}; start {{}}; wait 4; accept-loss a1"
 

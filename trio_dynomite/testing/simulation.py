@@ -44,6 +44,8 @@ class Simulation:
     """The number of crashes."""
     notes: list[str] = field(factory=list)
     """The logs of all nodes, with the time."""
+    on_note: Callable[[str], None] = lambda line: None
+    """Called with each line that a node logs."""
 
     def __attrs_post_init__(self) -> None:
         self.rng = random.Random(self.seed)
@@ -93,6 +95,7 @@ class Simulation:
 
         def log(event: str, **pairs: object) -> None:
             self.notes.append(f"{self.timeline.now_s:9.4f} {name} {event} {pairs}")
+            self.on_note(self.notes[-1])
 
         return log
 

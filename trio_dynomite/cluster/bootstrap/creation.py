@@ -30,6 +30,7 @@ FORBIDDEN, INCOMPLETE = (
     "it has no data, and a new cluster needs all its nodes and seeds",
 )
 """How an obstacle begins."""
+CREATED = "it has created the cluster"
 FORMER_SEEDS = "if a seed has left the cluster, delete it from cluster.seeds"
 _ASK_S = 0.1
 _NO_OWNER = (
@@ -235,7 +236,7 @@ class Creation:
             return reason
         if not any([as_owner(one).tokens for one in self.members.table.known.values()]):
             return _NO_OWNER
-        self.members.discovery.introduce("it has created the cluster")
+        self.members.discovery.introduce(CREATED)
         if not self._absent() and (self._keeps_data or len(answers) > 1):  # a lone cache may meet its cluster
             self._found(frozenset([one.data for one in answers.values()]))
         return ""

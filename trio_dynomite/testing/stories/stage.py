@@ -9,6 +9,7 @@ from typing import Literal
 
 from attrs import define, evolve, field, frozen
 
+from trio_dynomite.cluster.bootstrap.creation import CREATED
 from trio_dynomite.config.settings import Repair
 from trio_dynomite.testing.machine import Storage
 from trio_dynomite.testing.sim_client import REPLY_S
@@ -103,6 +104,7 @@ class Stage:
             on_reply=stage._count,
         )
         stage.losses = Losses(cluster, stage.clients)
+        cluster.follow_log(stage._excuse_new_cache)
         for name in cluster.nodes:
             stage.enrol(name)
         stage.settled_members = list(stage.members)
@@ -181,16 +183,17 @@ class Stage:
             reachable = self.healthy
             has_contact = self.strangers.can_meet(reachable) and self.cut.isdisjoint(names)
             require(has_contact, "empty nodes must reach an older one")
-        if self.story.has_limits and self.is_cold and any(map(self._knows_nothing, names)):
-            self.losses.excuse_all()  # no older node is left that it could meet first
         self._excuse_destroyed()
         for name in names:
             self.cluster.start(name)
         self.wait(MEETING_S if must_meet else 0.0)
 
-    def _knows_nothing(self, name: str) -> bool:
-        """Whether a node is in memory on a new machine, so that it may take itself for a new cache."""
-        return self.storages[name] == "memory" and not self.cluster.has_cluster_id(name)
+    def _excuse_new_cache(self, line: str) -> None:
+        """A node in memory on a new machine begins a cache if no older node is left that it could meet."""
+        if CREATED in line and self.story.has_limits and self.is_cold:
+            name = line.split()[1]
+            if self.storages.get(name) == "memory" and not self.cluster.has_cluster_id(name):
+                self.losses.excuse_all()
 
     def end(self, names: list[str], *, is_orderly: bool, power: bool = False) -> None:
         """Stop or kill nodes, and note what their storage loses."""
