@@ -1,11 +1,10 @@
 """Storms find commands on several keys that are not atomic. Each test plants one way."""
 
-from collections.abc import Callable
 from typing import Any
 
 import pytest
 
-from tests.sim.planted.planting import find
+from tests.sim.planted.planting import Plant, find
 from trio_dynomite.coordinator.blocking import blocking
 from trio_dynomite.coordinator.locks import groups, recalls
 from trio_dynomite.coordinator.locks.participant import Participant
@@ -14,8 +13,6 @@ from trio_dynomite.coordinator.requests.double_read import DoubleRead
 from trio_dynomite.testing.storms import spanning
 from trio_dynomite.testing.storms.spanning import Crowd, Feeds, Priorities
 from trio_dynomite.testing.storms.transacting import Alike, Texts
-
-Plant = Callable[[pytest.MonkeyPatch], None]
 
 
 def split_writes(patch: pytest.MonkeyPatch) -> None:
@@ -65,5 +62,4 @@ def test_a_planted_fault_is_found(
     plant: Plant, checker: type, known: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(spanning, "CHECKERS", (checker,))
-    plant(monkeypatch)
-    find(f"{plant.__name__} {checker.__name__}", "spanning", known)
+    find(plant, "spanning", known, f"{plant.__name__} {checker.__name__}")

@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from tests.sim.planted.planting import find
+from tests.sim.planted.planting import Plant, find
 from trio_dynomite.coordinator.coordinator import Coordinator
 from trio_dynomite.coordinator.replication.sending import Sender
 from trio_dynomite.data.stamp import horizon_at
@@ -15,8 +15,6 @@ from trio_dynomite.protocol.requests import Limits, RequestReader
 from trio_dynomite.server.native import NativeServer, native_server
 
 pytestmark = pytest.mark.skipif(why_missing() is not None, reason=f"no native core: {why_missing()}")
-
-Plant = Callable[[pytest.MonkeyPatch], None]
 
 
 def around_serve(patch: pytest.MonkeyPatch, faulty: Callable[..., bool]) -> None:
@@ -117,6 +115,5 @@ def miss_the_batch(patch: pytest.MonkeyPatch) -> None:
         (miss_the_batch, 2),
     ],
 )
-def test_fault_of_the_core_is_found(plant: Plant, known: int, monkeypatch: pytest.MonkeyPatch) -> None:
-    plant(monkeypatch)
-    find(plant.__name__, "pipelined", known)
+def test_fault_of_the_core_is_found(plant: Plant, known: int) -> None:
+    find(plant, "pipelined", known)

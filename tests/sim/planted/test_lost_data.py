@@ -1,10 +1,8 @@
 """Storms and random stories find nodes that forget their cluster, or that they have lost writes."""
 
-from collections.abc import Callable
-
 import pytest
 
-from tests.sim.planted.planting import find
+from tests.sim.planted.planting import Plant, find
 from trio_dynomite.cluster.bootstrap.creation import Creation
 from trio_dynomite.cluster.bootstrap.quorum_check import QuorumCheck
 from trio_dynomite.cluster.map.discovery import Discovery
@@ -45,11 +43,8 @@ def count_for_quorums_at_once(patch: pytest.MonkeyPatch) -> None:
         (take_new_disks_for_the_former, "story", 5),
     ],
 )
-def test_planted_fault_is_found(
-    plant: Callable[[pytest.MonkeyPatch], None], kind: str, known: int, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    plant(monkeypatch)
-    find(plant.__name__, kind, known)
+def test_planted_fault_is_found(plant: Plant, kind: str, known: int) -> None:
+    find(plant, kind, known)
 
 
 def test_asking_for_an_operator_after_the_loss_of_one_disk_is_found(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -4,12 +4,11 @@ Most are found by the first forty seeds. The seed that found each stands beside 
 `pytest -s` tells which finds it now.
 """
 
-from collections.abc import Callable
 from typing import Any
 
 import pytest
 
-from tests.sim.planted.planting import find
+from tests.sim.planted.planting import Plant, find
 from trio_dynomite.cluster.repair.tombstones import Round, TombstoneCollection
 from trio_dynomite.cluster.replication.batch import Batch
 from trio_dynomite.cluster.replication.delivery import Delivery
@@ -27,8 +26,6 @@ from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.storage import store
 from trio_dynomite.storage.memory import MemoryStore
 from trio_dynomite.testing.sim_cluster import SimCluster
-
-Plant = Callable[[pytest.MonkeyPatch], None]
 
 
 def skip_the_repair(patch: pytest.MonkeyPatch) -> None:
@@ -184,19 +181,18 @@ def collect_without_the_replicas(patch: pytest.MonkeyPatch) -> None:
         (drop_the_stamp_check, "storm", 0),
         (forget_a_digest, "storm", 0),
         (keep_the_older_side, "storm", 1),
-        (lead_without_agreement, "storm", 8),
+        (lead_without_agreement, "storm", 14),
         (deliver_no_hints, "storm", 0),
-        (remove_without_a_tombstone, "storm", 38),
+        (remove_without_a_tombstone, "storm", 0),
         (forget_an_elements_digest, "storm", 0),
         (tell_a_transaction_in_two_frames, "storm", 12),
-        (acknowledge_what_a_successor_superseded, "succession", 34),
+        (acknowledge_what_a_successor_superseded, "succession", 4),
         (serve_a_waiter_twice, "parted", 0),
         (collect_without_the_replicas, "collecting", 117),
     ],
 )
-def test_a_planted_bug_is_found(plant: Plant, kind: str, known: int, monkeypatch: pytest.MonkeyPatch) -> None:
-    plant(monkeypatch)
-    find(plant.__name__, kind, known)
+def test_a_planted_bug_is_found(plant: Plant, kind: str, known: int) -> None:
+    find(plant, kind, known)
 
 
 @pytest.mark.parametrize(

@@ -1,11 +1,10 @@
 """Do storms with clients as real programs are see a false reply? Each test breaks what keeps replies true."""
 
-from collections.abc import Callable
 from typing import Any
 
 import pytest
 
-from tests.sim.planted.planting import find
+from tests.sim.planted.planting import Plant, find
 from trio_dynomite.coordinator.blocking import blocking
 from trio_dynomite.coordinator.multi_key import atomic
 from trio_dynomite.coordinator.replication.invalidation import Invalidation
@@ -13,8 +12,6 @@ from trio_dynomite.coordinator.replication.quorum import Quorums
 from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.server.server import Server
 from trio_dynomite.storage.undo import Undo
-
-Plant = Callable[[pytest.MonkeyPatch], None]
 
 
 def read_any_copy_under_watch(patch: pytest.MonkeyPatch) -> None:
@@ -65,11 +62,12 @@ def overtake(patch: pytest.MonkeyPatch) -> None:
         (overtake, 38),
     ],
 )
-def test_a_false_reply_is_found(plant: Plant, known: int, monkeypatch: pytest.MonkeyPatch) -> None:
-    plant(monkeypatch)
-    find(plant.__name__, "calling", known)
+def test_a_false_reply_is_found(plant: Plant, known: int) -> None:
+    find(plant, "calling", known)
 
 
-def test_an_acknowledged_write_that_storage_has_refused_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(Server, "withhold", lambda self: None)
-    find("withhold nothing", "refusing", 19)
+def test_an_acknowledged_write_that_storage_has_refused_is_found() -> None:
+    def withhold_nothing(patch: pytest.MonkeyPatch) -> None:
+        patch.setattr(Server, "withhold", lambda self: None)
+
+    find(withhold_nothing, "refusing", 19)

@@ -63,11 +63,12 @@ def test_missing_hook_breaks_a_rule(owner, name, planted, change, monkeypatch):
         play()
 
 
-def test_storm_finds_searches_that_miss_deletions(monkeypatch):
+def test_storm_finds_searches_that_miss_deletions():
     mark = Indexer.mark
 
     def only_documents(indexer, names):
         mark(indexer, [name for name in names if indexer.document(name, ()) is not None])
 
-    monkeypatch.setattr(Indexer, "mark", only_documents)
-    find("deletions reach no index", "search", 0)
+    find(
+        lambda patch: patch.setattr(Indexer, "mark", only_documents), "search", 0, "deletions reach no index"
+    )

@@ -3,6 +3,7 @@
 import inspect
 import sys
 import textwrap
+from functools import partial
 
 import pytest
 
@@ -56,7 +57,5 @@ def test_power_failure_at_a_reply_finds(bug, monkeypatch):
 
 @pytest.mark.thorough
 @pytest.mark.parametrize("bug", BUGS)
-def test_random_story_finds(bug, monkeypatch):
-    plant(bug, monkeypatch)
-
-    find(bug, "story", KNOWN[bug])
+def test_random_story_finds(bug):
+    find(partial(plant, bug), "story", KNOWN[bug], bug)

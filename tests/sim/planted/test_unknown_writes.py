@@ -1,11 +1,10 @@
 """Do storms find torn transactions and lost increments? Each test breaks one rule that prevents them."""
 
-from collections.abc import Callable
 from typing import Any
 
 import pytest
 
-from tests.sim.planted.planting import find
+from tests.sim.planted.planting import Plant, find
 from trio_dynomite.coordinator.replication.tails import UncommittedTails
 from trio_dynomite.coordinator.replication.terms import Terms
 from trio_dynomite.coordinator.replication.uncommitted import UncommittedWrites
@@ -14,8 +13,6 @@ from trio_dynomite.data.record import STAMP, tombstone
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.undo import Undo
 from trio_dynomite.testing.storms import transacting
-
-Plant = Callable[[pytest.MonkeyPatch], None]
 
 
 def guard_nothing(patch: pytest.MonkeyPatch) -> None:
@@ -77,10 +74,11 @@ def test_a_planted_fault_is_found(
 ) -> None:
     if checker is not None:
         monkeypatch.setattr(transacting, "CHECKERS", (getattr(transacting, checker),))
-    plant(monkeypatch)
-    find(f"{plant.__name__} {checker}", "transacting", known)
+    find(plant, "transacting", known, f"{plant.__name__} {checker}")
 
 
-def test_a_write_that_a_minority_keeps_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(UnconfirmedWrites, "accepted", lambda self, *frame: None)
-    find("confirm nothing", "minority", 0)
+def test_a_write_that_a_minority_keeps_is_found() -> None:
+    def confirm_nothing(patch: pytest.MonkeyPatch) -> None:
+        patch.setattr(UnconfirmedWrites, "accepted", lambda self, *frame: None)
+
+    find(confirm_nothing, "minority", 0)
