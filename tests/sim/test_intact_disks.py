@@ -23,6 +23,16 @@ def test_volume_that_is_mounted_again_heals_a_wiped_replica():
     check("write; stop b1 c1; wipe b1; unmount c1; start; wait 4; stop c1; mount; start; wait 4; read b1")
 
 
+@pytest.mark.parametrize(("storage", "loss"), [("synced-redis", "lose b1 c1"), ("snapshots", "")])
+def test_new_disks_that_lose_their_own_data_still_wait_for_the_former_ones(storage, loss):
+    steps = f"""
+        stop a1; wait 1.5; write b1; stop; unmount b1 c1; start; wait 4; kill b1 c1; {loss}; start; wait 4
+        expect-refused a1 NOREPLICAS; stop b1 c1; mount; start; wait 4; read a1
+    """
+
+    check(steps, storage=storage)
+
+
 def test_single_rack_with_a_new_disk_waits_while_the_other_datacenter_lacks_disks():
     steps = """
         stop a1; wait 1.5; write x1; wait 1; stop; unmount b1 c1; wipe x1; start; wait 5

@@ -20,6 +20,8 @@ class Stored(msgspec.Struct, frozen=True):
     is_beside_disks: bool = False
     saved_syncs: int = 0
     """As in `DataRing`."""
+    is_other_disk: bool | None = None
+    """As in `ReplicaState`; None from earlier versions. It is here because it must outlive the data."""
 
 
 _decoder = msgspec.msgpack.Decoder(Stored)
@@ -34,11 +36,12 @@ def encode_members(
     *,
     is_beside_disks: bool = False,
     saved_syncs: int = 0,
+    is_other_disk: bool = False,
 ) -> bytes:
     """Encode the members that `node` knows, forgotten ones too. Their states end with their processes."""
     packed = [encode_member(evolve(member, state=NodeState.UNKNOWN)) for member in members]
     ids = tuple(sorted(founders))
-    stored = Stored(cluster, node, packed, cluster_map, ids, is_beside_disks, saved_syncs)
+    stored = Stored(cluster, node, packed, cluster_map, ids, is_beside_disks, saved_syncs, is_other_disk)
     return msgspec.msgpack.encode(stored)
 
 

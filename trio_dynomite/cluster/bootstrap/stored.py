@@ -19,7 +19,7 @@ from trio_dynomite.cluster.recovery.runs import Runs
 from trio_dynomite.cluster.recovery.sources import Sources
 from trio_dynomite.cluster.replication.partitions import Partitions
 from trio_dynomite.cluster.roster import Roster
-from trio_dynomite.membership.stored import founders_of
+from trio_dynomite.membership.stored import decode_stored, founders_of
 
 
 @define(eq=False)
@@ -83,13 +83,17 @@ class StoredState:
             own.data = own.data.lost_writes()
 
     def _is_other_disk(self, stored: dict[str, Any]) -> bool:
-        """Whether data is missing, and neither the settings nor a backup explain that."""
+        """Whether data is missing, and neither the settings nor a backup explain that.
+
+        They explain only what this disk has lost. If it was another one before that, it still is."""
         store, start = self.roster.store, self.roster.store.start
         if not (self.identity.is_durable and store.capabilities.is_scannable):
             return False
         is_of_old_release = store.is_restored and not stored
         is_new = self.data_ring.ring is None and not (start.has_lost_data or is_of_old_release)
-        return bool(start.lost_files or start.is_superseded or stored.get("is_other_disk", is_new))
+        was_other = decode_stored(store.metadata.members if stored else store.last_members).is_other_disk
+        is_unknown = was_other is None or not stored
+        return bool(start.lost_files or start.is_superseded or was_other or (is_new and is_unknown))
 
     def keep(self) -> None:
         """Store the value if it has changed."""
@@ -108,13 +112,14 @@ class StoredState:
             stored["last_loss"] = self.last_loss
         if store.capabilities.is_scannable:
             stored |= self._about_data()
+            if decode_stored(store.metadata.members).is_other_disk != self.roster.own.data.is_other_disk:
+                self.members.stored.keep()
         if (encoded := msgspec.msgpack.encode(stored)) != store.metadata.identity:
             store.metadata.keep_identity(encoded)
 
     def _about_data(self) -> dict[str, Any]:
         members, peers, data = self.members, self.roster.peers, self.roster.own.data
-        ranges = {"is_behind": data.is_recovering, "is_other_disk": data.is_other_disk}
-        ranges |= self.data_ring.stored()
+        ranges = {"is_behind": data.is_recovering} | self.data_ring.stored()
         stored: dict[str, Any] = {"holdings": ranges, "unknown_until": dict(self.horizons.latecomers())}
         if not members.table.has_seeds:
             stored["awaited"] = sorted(peers.keys() - members.table.listed.keys())

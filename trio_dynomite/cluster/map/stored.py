@@ -129,6 +129,7 @@ class StoredMembers:
                 self.identity.founders,
                 is_beside_disks=has_lost or self._is_beside_disks,
                 saved_syncs=self.data_ring.saved_syncs,
+                is_other_disk=roster.own.data.is_other_disk,
             )
             roster.store.metadata.keep_members(members)
 

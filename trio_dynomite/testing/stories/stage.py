@@ -225,9 +225,6 @@ class Stage:
         elif storage == "snapshots" and is_orderly:
             self.snapshots[name] = self.losses.copy_of(name)
         elif storage == "snapshots":
-            if name not in self.snapshots and (volume := self.losses.unmounted.get(name)):
-                # It forgets that its disk is another one, so peers will take the volume for an old copy.
-                volume.loss = Loss(volume.taken, is_blank=True)
             self.lose(name, self.snapshots.get(name, BLANK))
         elif (storage == "redis" and not is_orderly) or (storage == "rocksdb" and power):
             self.lose(name, evolve(earlier, taken=min(earlier.taken, self.history.tick()), is_unsynced=True))
