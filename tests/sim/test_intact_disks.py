@@ -33,6 +33,15 @@ def test_new_disks_that_lose_their_own_data_still_wait_for_the_former_ones(stora
     check(steps, storage=storage)
 
 
+def test_backups_from_before_the_first_slots_of_new_nodes_need_no_operator():
+    steps = """
+        add a2 joins=True; add b2 joins=True; add c2 joins=True; start a2 b2 c2; wait 0.3; stop a1
+        backup early; settle; stop; restore early; start; wait 6; read a2
+    """
+
+    check(steps, seeds="a1 b1", has_defaults=True)
+
+
 def test_single_rack_with_a_new_disk_waits_while_the_other_datacenter_lacks_disks():
     steps = """
         stop a1; wait 1.5; write x1; wait 1; stop; unmount b1 c1; wipe x1; start; wait 5
