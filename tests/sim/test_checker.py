@@ -150,6 +150,15 @@ def test_story_goes_on_with_the_operators_command_if_most_replicas_have_lost_the
     assert operators_steps(check(ONLY_C1_HAS_A_WRITE, has_limits=True, has_defaults=True)) == ["accept-loss"]
 
 
+def test_operator_also_empties_a_new_node_that_has_joined_a_cluster_that_was_given_up():
+    steps = """
+        stop; unmount; start a1; accept-loss a1; wait 1.5; start a2; wait 4; stop; mount a2
+        edit a1 a2 a3; start a2 a3; wait 4
+    """
+
+    assert "wipe a2 a3" in "".join(check(steps, nodes="a1 a2", has_limits=True).stage.cluster.log)
+
+
 @pytest.mark.parametrize(
     ("steps", "setup"),
     [("stop a1; wipe a1", {}), ("stop a1 b2; replace a1 b2", {"nodes": "a1 a2 b1 b2 c1 c2"})],

@@ -442,6 +442,11 @@ class SimCluster:
         """Whether a machine has the file `cluster.id`."""
         return self._node(node).recorded is not None
 
+    def cluster_id(self, node: str) -> int:
+        """The id in that file; 0 without it."""
+        recorded = self._node(node).recorded
+        return 0 if recorded is None else recorded.cluster
+
     def ring_of(self, node: str) -> list[str]:
         """The nodes in the ring of a node's present or last run."""
         return list(self._node(node).coordinator.table.ring.nodes) if self._node(node).run_number else []

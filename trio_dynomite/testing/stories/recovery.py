@@ -168,8 +168,14 @@ def _given_up_and_refused(stage: Stage) -> list[str]:
     losses = stage.losses
     older = [name for name in stage.members if name in losses.of and losses.of[name].taken]
     refused = [name for name in older if losses.is_given_up and _says(stage, name, GIVEN_UP, _TWO_CLUSTERS)]
-    unreached = [name for name in stage.members if name in losses.unreached]
-    return refused or [name for name in unreached if _says(stage, name, _TWO_CLUSTERS)]
+    return refused or [name for name in _of_former_cluster(stage) if _says(stage, name, _TWO_CLUSTERS)]
+
+
+def _of_former_cluster(stage: Stage) -> list[str]:
+    """The members that an operator's last command has not reached, unless they have joined those it has."""
+    unreached, id_of = stage.losses.unreached, stage.cluster.cluster_id
+    kept = {id_of(name) for name in stage.members if name not in unreached} - {0}
+    return [name for name in stage.members if name in unreached and id_of(name) not in kept]
 
 
 def _remove_again(stage: Stage, at: str) -> None:

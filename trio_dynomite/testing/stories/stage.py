@@ -118,6 +118,8 @@ class Stage:
         self.members.append(name)
         self.strangers.names.add(name)
         self.wiped.add(name)
+        if self.losses.unreached:  # it may join these
+            self.losses.unreached.add(name)
 
     def give_storage(self, name: str, storage: Storage) -> None:
         """Give a stopped node empty storage of this kind."""
