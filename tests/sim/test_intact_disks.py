@@ -42,6 +42,15 @@ def test_backups_from_before_the_first_slots_of_new_nodes_need_no_operator():
     check(steps, seeds="a1 b1", has_defaults=True)
 
 
+def test_tombstones_are_not_collected_without_a_volume_that_nodes_wait_for():
+    steps = """
+        write a1; stop b1; wait 1.5; write a1; stop a1 c1; wipe c1; unmount a1; start; wait 4
+        delete-beside b1; wait 5; stop a1; mount a1; start a1; wait 4; read b1
+    """
+
+    check(steps, settings={"repair.interval": 0.5, "repair.tombstone_grace": 0.3})
+
+
 def test_single_rack_with_a_new_disk_waits_while_the_other_datacenter_lacks_disks():
     steps = """
         stop a1; wait 1.5; write x1; wait 1; stop; unmount b1 c1; wipe x1; start; wait 5

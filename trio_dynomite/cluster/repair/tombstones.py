@@ -9,6 +9,7 @@ to all replicas, and each removes its tombstones up to it.
 If a replica is down, has lost its connection, or has missed more than its hints contain, its slots leave the
 round. So no tombstone is collected while a replica could still bring back the deleted value. The round ends
 after the remaining hints were delivered. A node that may not know its replicas yet begins no round.
+A RECOVERING replica counts as down: its former disk may return with writes that are older than the round.
 
 A key lock or a commit log keeps its slot out of the rounds, and only its own datacenter ends it. So if that
 datacenter has no members any more, each replica deletes it before a round.
@@ -64,7 +65,7 @@ class Participant:
         """Whether it has everything that was sent since the round began, or will get it."""
         hints = self.peer.hints
         is_same = self.peer.link is self.link and self.peer.is_serving and self.peer.reported.has_same_ring
-        return is_same and (hints.refused, hints.expired) == self.lost
+        return is_same and self.peer.counts_for_quorums and (hints.refused, hints.expired) == self.lost
 
     @property
     def is_flushed(self) -> bool:
@@ -146,7 +147,8 @@ class TombstoneCollection:
         self.horizons.collector.work()
         now_s = self.roster.turn.mono_s
         if self.round is None:
-            if now_s >= self._next_s and self.may_begin and self._end_orphans():
+            is_due = now_s >= self._next_s and self.roster.own.fitness.counts_for_quorums
+            if is_due and self.may_begin and self._end_orphans():
                 self._next_s = now_s + self.pause_s
                 self.round = self._begin()
             return
@@ -197,7 +199,8 @@ class TombstoneCollection:
         absent: list[str] = []
         for peer, compared in shared.items():
             common = wanted.intersection(compared) | self.horizons.still_to_get(peer, wanted)
-            if common and peer.is_serving and peer.reported.has_same_ring and peer.link is not None:
+            is_whole = peer.is_serving and peer.counts_for_quorums
+            if common and is_whole and peer.reported.has_same_ring and peer.link is not None:
                 lost = (peer.hints.refused, peer.hints.expired)
                 participants[peer.name] = Participant(peer, peer.link, common, lost)
             elif common:
@@ -214,7 +217,7 @@ class TombstoneCollection:
         if absent != self.held_by:
             self.held_by = absent
             if absent:
-                why = "they are down, or have another ring"
+                why = "they are down, recover lost writes, or have another ring"
                 self.roster.log("collection.held", by=",".join(absent), why=why)
 
     def _end(self, ended: Round) -> None:

@@ -211,6 +211,9 @@ class EarlyCollection:
         needed = serving if may_leave_out else replicas
         if not links.keys() >= set(needed):
             return None
+        fitnesses = [self.roster.own.fitness, *[peer.reported.fitness for peer in needed]]
+        if not (may_leave_out or all([one.counts_for_quorums for one in fitnesses])):
+            return None  # a former disk may return with older writes
         if is_majority and replica_set.has_quorum_frames and len(needed) < len(replicas):
             self.supersede(replica_set)  # of a write that is kept later, new keys would count as deleted
         horizon = partial_horizon(horizon_ms, self.roster.node.id, MAJORITY if is_majority else MINORITY)
