@@ -254,3 +254,15 @@ def test_a_cache_that_has_served_before_its_seed_joins_it_with_its_keys() -> Non
 
 def test_a_power_failure_just_after_the_creation_needs_no_operator() -> None:
     check("unplug; start; settle", storage="rocksdb")
+
+
+@pytest.mark.parametrize("seed", [4, 8])
+def test_seeds_of_one_rack_that_refuse_each_others_default_token_create_a_cluster(seed: int) -> None:
+    check("write a1; read a2", nodes="a1 a2", seeds="a1 a2", seed=seed)
+
+
+def test_nodes_that_only_join_create_no_cluster() -> None:
+    settings = {"nodes.a1.joins": True, "nodes.a2.joins": True}
+    story = check("start; wait 6; end", nodes="a1 a2", seeds="a1 a2", settings=settings, is_cold=True)
+
+    assert "all nodes only join" in story.stage.cluster.why_not_ready("a1")

@@ -234,7 +234,8 @@ class Creation:
             return f"{EXISTS}: {', '.join(with_data)} has data"
         if reason := _why_not_new(answers, own, is_command=is_command):
             return reason
-        if not any([as_owner(one).tokens for one in self.members.table.known.values()]):
+        has_owner = any([as_owner(one).tokens for one in self.members.table.known.values()])
+        if not (has_owner or self.members.discovery.take_default_token()):
             return _NO_OWNER
         self.members.discovery.introduce(CREATED)
         if not self._absent() and (self._keeps_data or len(answers) > 1):  # a lone cache may meet its cluster

@@ -121,6 +121,15 @@ class Discovery:
         if self.founding.give_up_token(refusal):
             self.exchanges.publish([self.table.own])
 
+    def take_default_token(self) -> bool:
+        """Take it back, since seeds of one rack have yielded to each other. Return whether there is one."""
+        listed = self.table.listed.get(self.table.own.name)
+        if listed is None or not listed.tokens or self.roster.settings.has_tokens:
+            return False
+        self.table.announce(listed.tokens)
+        self.exchanges.publish([self.table.own])
+        return True
+
     def admit_stranger(self) -> bool:
         """Take an unknown caller's cluster if the seeds have had their time, or else delay the start for it.
 
