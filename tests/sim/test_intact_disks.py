@@ -51,6 +51,15 @@ def test_tombstones_are_not_collected_without_a_volume_that_nodes_wait_for():
     check(steps, settings={"repair.interval": 0.5, "repair.tombstone_grace": 0.3})
 
 
+def test_snapshots_that_are_restored_on_new_disks_need_no_operator():
+    steps = """
+        backup old; stop b1 c1; wipe b1 c1; start; wait 4; kill b1 c1; restore old b1 c1
+        start; wait 4; read b1
+    """
+
+    check(steps, storage="snapshots")
+
+
 def test_single_rack_with_a_new_disk_waits_while_the_other_datacenter_lacks_disks():
     steps = """
         stop a1; wait 1.5; write x1; wait 1; stop; unmount b1 c1; wipe x1; start; wait 5

@@ -93,8 +93,8 @@ class StoredState:
         is_new = self.data_ring.ring is None and not (start.has_lost_data or is_of_old_release)
         was_other = decode_stored(store.metadata.members if stored else store.last_members).is_other_disk
         is_backup = store.keeps_every_write and self.data_ring.may_predate_moves
-        if is_backup and not stored.get("is_behind"):
-            was_other = False  # a new node waited for its first slots then, and for no former disk
+        if (is_backup or self.data_ring.held) and not stored.get("is_behind"):
+            was_other = False  # this data has waited for no former disk, whatever was in its place before
         is_unknown = was_other is None or not stored
         return bool(start.lost_files or start.is_superseded or was_other or (is_new and is_unknown))
 
