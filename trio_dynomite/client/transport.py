@@ -5,6 +5,7 @@ import signal
 import socket
 import ssl
 import threading
+from contextlib import suppress
 from functools import cache
 from traceback import walk_tb
 
@@ -84,7 +85,17 @@ def failure(error: OSError) -> str:
     handlers = [getattr(signal.getsignal(number), "__code__", None) for number in signal.valid_signals()]
     if error.errno is None or any(frame.f_code in handlers for frame, _ in walk_tb(error.__traceback__)):
         raise error
+    _clear_tls_errors()
     return reason(error)
+
+
+def _clear_tls_errors() -> None:
+    """Empty this thread's queue of errors in OpenSSL, as a refused list of ciphers does.
+
+    Python leaves a broken pipe there, and then raises it for each TLS socket that has nothing to read:
+    https://github.com/python/cpython/issues/148594."""
+    with suppress(ssl.SSLError):
+        ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).set_ciphers("none")
 
 
 def trusting(ca: str) -> ssl.SSLContext:
