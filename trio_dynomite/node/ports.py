@@ -1,7 +1,7 @@
 """Checks before the start that a node's ports and data directory are free.
 
-A previous process of the node may still be stopping, so the check waits for that long. After that, another
-program uses them, and restarting the node would not help.
+A previous process of the node may still be stopping, or converting its snapshot, so the check waits for that
+long. After that, another program uses them, and restarting the node would not help.
 """
 
 import errno
@@ -23,7 +23,7 @@ from trio_dynomite.node.coordinator_factory import fingerprint_of
 from trio_dynomite.protocol.frames import PROTOCOL, FrameReader, Kind, encode
 from trio_dynomite.protocol.messages import UNPROVEN
 from trio_dynomite.server.listener import endpoint
-from trio_dynomite.storage.folder import is_saving
+from trio_dynomite.storage.folder import is_converted_now, is_saving
 from trio_dynomite.topology.partitioner import make
 
 MARGIN_S = 3.0
@@ -38,9 +38,9 @@ log = get_logger()
 async def wait_free(settings: Settings, name: str, stop: trio.Event) -> None:
     """Wait until the ports and data of node `name` are free, or `stop` is set. Raises TakenError."""
     until_s = trio.current_time() + settings.timeouts.stop + MARGIN_S
-    is_logged = False
+    folder, is_logged = store_factory.folder_of(settings, name), False
     while not stop.is_set() and (taken := next(_taken(settings, name), None)) is not None:
-        if is_saving(settings.storage.path, name):
+        if is_saving(settings.storage.path, name) or is_converted_now(folder):
             until_s = trio.current_time() + settings.timeouts.stop + MARGIN_S
         if trio.current_time() >= until_s:
             raise TakenError(f"{taken} is in use: {await _by_whom(settings, name)}")
@@ -66,9 +66,10 @@ def _taken(settings: Settings, name: str) -> Iterator[str]:
     ):
         if port and _is_bound(node.host, port, kind):
             yield f"{endpoint((node.host, port))} ({setting} of {name})"
-    lock = store_factory.folder_of(settings, name) / "LOCK"
-    if settings.engine_of(node) == kinds.ROCKSDB and _is_locked(lock):
-        yield f"{lock.parent} (data of {name})"
+    folder = store_factory.folder_of(settings, name)
+    has_database = settings.engine_of(node) == kinds.ROCKSDB
+    if is_converted_now(folder) or (has_database and _is_locked(folder / "LOCK")):
+        yield f"{folder} (data of {name})"
 
 
 def _is_bound(host: str, port: int, kind: socket.SocketKind) -> bool:

@@ -34,7 +34,14 @@ from trio_dynomite.node.leftovers import (
 )
 from trio_dynomite.storage import last_run
 from trio_dynomite.storage.files import free_bytes, keep_private, make_folder
-from trio_dynomite.storage.folder import EXTERNAL, has_data, has_stray_tables, read_damage, write_damage
+from trio_dynomite.storage.folder import (
+    EXTERNAL,
+    converting,
+    has_data,
+    has_stray_tables,
+    read_damage,
+    write_damage,
+)
 from trio_dynomite.storage.members_file import (
     copy_members,
     drop_stray_members,
@@ -81,7 +88,9 @@ def store_maker(settings: Settings, name: str) -> Callable[[Partitioner], Store]
     for folder in (path, backups_of(settings, name), _hints_of(settings, name)):
         keep_private(folder)
     if takes_snapshot_over(settings, name):
-        _take_snapshot_over(settings, path)
+        with converting(path):
+            if takes_snapshot_over(settings, name):  # another process may have done it meanwhile
+                _take_snapshot_over(settings, path)
     files, last = check_leftovers(settings, name), last_run.read_last_run(path)
 
     def make_store(partitioner: Partitioner) -> Store:

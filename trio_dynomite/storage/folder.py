@@ -1,6 +1,9 @@
 """What the files in a node's directory show, without opening them."""
 
-from contextlib import suppress
+import fcntl
+import os
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from types import MappingProxyType
 
@@ -25,6 +28,26 @@ _MARKS = MappingProxyType(
 def is_saving(path: str, node: str) -> bool:
     """Whether a process is writing the snapshot of `node`. `path` is the setting `storage.path`."""
     return is_being_written(Path(path, node, SNAPSHOT))
+
+
+@contextmanager
+def converting(folder: Path, *, waits: bool = True) -> Iterator[None]:
+    """Be the only process that turns the snapshot in a directory into a RocksDB. Raises OSError."""
+    fd = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
+    try:
+        fcntl.flock(fd, fcntl.LOCK_EX if waits else fcntl.LOCK_EX | fcntl.LOCK_NB)
+        yield
+    finally:
+        os.close(fd)
+
+
+def is_converted_now(folder: Path) -> bool:
+    """Whether another process is `converting` in a directory."""
+    try:
+        with converting(folder, waits=False):
+            return False
+    except OSError as why:
+        return isinstance(why, BlockingIOError)
 
 
 def read_damage(folder: Path) -> str:

@@ -1,20 +1,25 @@
 """A node that gets RocksDB takes the data of its snapshot along, whenever it crashes meanwhile."""
 
 import os
+from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import closing, suppress
 from itertools import count
 
 import pytest
+import trio
 from attrs import evolve
+from trio.testing import MockClock
 
 from tests.integration.released_data import unpack
 from trio_dynomite.config import Storage
 from trio_dynomite.errors import NoRoomError
 from trio_dynomite.membership.stored import encode_members
+from trio_dynomite.node import ports
 from trio_dynomite.node.coordinator_factory import in_memory
 from trio_dynomite.node.leftovers import problem_of_all
 from trio_dynomite.node.store_factory import store_maker
 from trio_dynomite.storage.contract import SLOTS
+from trio_dynomite.storage.folder import converting
 from trio_dynomite.storage.last_run import write_last_run
 from trio_dynomite.storage.members_file import write_members
 from trio_dynomite.storage.metadata import Item
@@ -102,6 +107,35 @@ def test_crash_at_any_step_loses_nothing(tmp_path, monkeypatch):
         with opened(folder) as store:
             assert contents(store) == expected
         assert not (folder / "snapshot").exists()
+
+
+def test_second_start_during_the_conversion_touches_nothing(folder, monkeypatch):
+    expected, write_last_run, seconds = in_snapshot(folder), from_snapshot.write_last_run, []
+
+    def start_again(*arguments):
+        if not seconds:
+            seconds.append(pool.submit(store_maker, settings_of(folder), NODE))
+            assert not wait(seconds, 0.5).done
+        write_last_run(*arguments)
+
+    monkeypatch.setattr(from_snapshot, "write_last_run", start_again)
+    with ThreadPoolExecutor() as pool:
+        store_maker(settings_of(folder), NODE)
+
+    with closing(seconds[0].result()(PARTITIONER)) as store:
+        assert contents(store) == expected
+
+
+def test_start_waits_for_a_conversion_however_long_it_takes(folder, monkeypatch):
+    monkeypatch.setattr(ports, "_is_bound", lambda *address: False)
+
+    async def start():
+        with converting(folder), trio.move_on_after(100) as waiting:
+            await ports.wait_free(settings_of(folder), NODE, trio.Event())
+        assert waiting.cancelled_caught
+        await ports.wait_free(settings_of(folder), NODE, trio.Event())
+
+    trio.run(start, clock=MockClock(autojump_threshold=0))
 
 
 def test_snapshot_stays_if_the_disk_is_full(folder, monkeypatch):

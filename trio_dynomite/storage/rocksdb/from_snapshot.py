@@ -27,12 +27,14 @@ _LOADING = "snapshot.loading"
 def take_snapshot_over(folder: Path, empty: Store, partitioner: str, log: Callable[..., None]) -> None:
     """Replace the snapshot by a database with all its data, which passes through the store `empty`.
 
-    A damaged snapshot stays. Raises ConfigError as `read_snapshot` does, and NoRoomError."""
+    The caller must be `converting`. A damaged snapshot stays. Raises ConfigError as `read_snapshot` does,
+    and NoRoomError."""
     loaded = folder / LOADED
     if not loaded.exists():
         if why := read_snapshot(folder, empty, partitioner, log):
             log("snapshot.refused", reason=why, told="the node copies its data from the others")
             return
+        log("snapshot.taking_over", engine="rocksdb", told="the node starts when all keys are stored")
         _write_database(folder, empty, partitioner)
     for path in loaded.iterdir():
         path.replace(folder / path.name)
