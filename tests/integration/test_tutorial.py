@@ -60,7 +60,7 @@ def supervisor(reader: Reader) -> Iterator[str]:
         finally:  # the supervisor also ends a node that is still frozen
             process.send_signal(signal.SIGINT)
             code = process.wait(PATIENCE_S)
-        assert code == 0
+        assert code == 0, "".join(lines)
 
 
 def typed(reader: Reader, line: str) -> str:
@@ -86,6 +86,7 @@ def test_the_tutorial_prints_what_it_shows(tmp_path: Path, hold_ports: HoldPorts
     changes |= {"dynomite init": f"dynomite init --port {port}", "/home/you/tutorial": tmp_path}
     reader = Reader(tmp_path, [TUTORIAL], changes)
     reader.environment |= {"COLUMNS": "80", "TRIO_DYNOMITE__TIMEOUTS__REQUEST": str(PATIENCE_S)}
+    reader.environment["TRIO_DYNOMITE__TIMEOUTS__STOP"] = str(PATIENCE_S / 2)  # or a slow exit is killed
     with ExitStack() as stack:
         for command, text in dialogue(TUTORIAL):
             line, shown = reader.take(command), reader.adapted(text)
