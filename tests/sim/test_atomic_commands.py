@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from tests.several_keys import CLUSTERS, KEYS, MGET, SIX, mset, repeat, started
-from trio_dynomite.testing.sim_client import Command
+from trio_dynomite.testing.sim_client import Command, SimClient
 from trio_dynomite.testing.sim_cluster import SimCluster
 
 EVERYWHERE = "DC_EACH_SAFE_QUORUM"
@@ -92,6 +92,30 @@ def test_pipeline_keeps_its_order_in_a_numbered_database(node: str) -> None:
         (["EXISTS", *KEYS], 0),
     ]
     assert cluster.connect(node).pipeline(*[request for request, _ in talk]) == [reply for _, reply in talk]
+
+
+@pytest.mark.parametrize("node", ["a2", "p1"])
+def test_readers_of_the_same_hot_keys_share_transactions_and_miss_no_write(node: str) -> None:
+    cluster, count = started(nodes=SIX), 0
+    written = repeat(cluster, cluster.connect("b1"), [[mset(value)] for value in range(1, 999)], 0)
+
+    def read(client: SimClient) -> None:
+        acknowledged = len(written)
+
+        def replied(replies: list[Any]) -> None:
+            nonlocal count
+            (value,), count = set(replies[0]), count + 1
+            assert int(value or 0) >= acknowledged
+            cluster.after(count % 7 / 1000, lambda: read(client))
+
+        client.send(MGET, then=replied)
+
+    for _ in range(40):
+        read(cluster.connect(node))
+    cluster.wait(1)
+
+    assert count > 200
+    assert cluster.total("spanning_requests") - len(written) < count / 4
 
 
 def test_pipelined_writes_share_their_rounds() -> None:

@@ -44,6 +44,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.replication.gate import WriteGate
     from trio_dynomite.coordinator.replication.read_repair import ReadRepair
     from trio_dynomite.coordinator.requests.request import Caller, Request
+    from trio_dynomite.coordinator.requests.router import FirstRounds
     from trio_dynomite.storage.store import Store
     from trio_dynomite.turn import Turn
 
@@ -72,6 +73,7 @@ class Dispatcher:
     walker: Walker = field(init=False)
     locks: Locks | None = None
     """None if the storage cannot keep key locks. Nodes that differ in this refuse each other."""
+    first_rounds: FirstRounds = field(factory=dict, init=False)
     store: Store = field(init=False)
     locked: dict[bytes, int] = field(init=False)
     """Empty unless keys are locked."""

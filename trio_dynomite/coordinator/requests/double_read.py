@@ -5,6 +5,9 @@ ended. A quorum read waits for locked keys, and sees all that was committed befo
 the digest, even if it restores the value or deletes a key again. So if both rounds agree, all records were
 current between them, whichever nodes have answered. Otherwise, the transaction coordinator runs the reads.
 
+The moment that they show is not before the end of the first round. So until then, other clients with the same
+reads **join**, and get the same replies. That keeps many readers of hot keys from each paying for the writer.
+
 A large read has many parts, and each could wait for another large write. So it goes to the transaction
 coordinator as soon as one of them meets such a write.
 
@@ -13,7 +16,7 @@ coordinator as soon as one of them meets such a write.
 Source: the "double collect" in Afek and others, "Atomic Snapshots of Shared Memory", 1993.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Hashable
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -62,6 +65,9 @@ class DoubleRead:
     split: Callable[[bytes], list[bytes]] = elements
     """Finds the replies in that of a transaction."""
     _keys: list[bytes] = field(init=False)
+    _name: Hashable = field(default=None, init=False)
+    """Its entry in `Router.first_rounds`, while it has one."""
+    _readers: list[Callable[[list[bytes]], None]] = field(factory=list, init=False)
     _first: list[bytes] | None = field(default=None, init=False)
     """The replies of the first round, once that has ended."""
     _replies: list[bytes] = field(factory=list, init=False)
@@ -71,7 +77,15 @@ class DoubleRead:
     _needs_locks: bool = field(default=False, init=False)
 
     def start(self) -> None:
-        """Begin the first round."""
+        """Begin the first round, or join one."""
+        if not self.lanes.are_busy:  # else it must follow the earlier requests of its client
+            name = (self.level, self.resp, *[tuple(read) for _, read in self.reads])
+            if (readers := self.router.first_rounds.get(name)) is not None:
+                readers.append(self.then)
+                return
+            self._name, self.router.first_rounds[name] = name, self._readers
+            self.lanes = NO_LANES  # it may outlive its first client
+        self._readers.append(self.then)
         self._keys = [*{key: None for _, read in self.reads for key in WITH_DIGEST.keys([b"", b"", *read])}]
         self._read_next()
 
@@ -109,12 +123,15 @@ class DoubleRead:
         self._missing -= 1
         if self._missing:
             return
+        if len(self._replies) < len(self.reads) and not (self._failure or self._needs_locks):
+            self.router.turn.soon(self._read_next)
+            return
+        self.router.first_rounds.pop(self._name, None)
+        self._name = None
         if self._failure is not None:
             self._answer(self._failure)
         elif self._needs_locks:
             self._lock()
-        elif len(self._replies) < len(self.reads):
-            self.router.turn.soon(self._read_next)
         else:
             self._end_round()
 
@@ -123,7 +140,7 @@ class DoubleRead:
             self._first, self._replies = self._replies, []
             self._read_next()
         else:
-            self.then([without_digest(reply) for reply in self._replies])
+            self._pass_on([without_digest(reply) for reply in self._replies])
 
     def _lock(self) -> None:
         """Run the reads as a transaction. That sees only what the primaries of this datacenter have."""
@@ -143,4 +160,8 @@ class DoubleRead:
 
     def _answer(self, reply: bytes) -> None:
         """Pass on an error, or the reply to the transaction."""
-        self.then([reply] * len(self.reads) if is_error(reply) else self.split(reply))
+        self._pass_on([reply] * len(self.reads) if is_error(reply) else self.split(reply))
+
+    def _pass_on(self, replies: list[bytes]) -> None:
+        for then in self._readers:
+            then(replies)

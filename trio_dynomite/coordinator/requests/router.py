@@ -1,5 +1,6 @@
 """What the parts of the coordinator need of the dispatcher to submit a command, or a part of one."""
 
+from collections.abc import Callable, Hashable
 from typing import TYPE_CHECKING, Protocol
 
 from trio_dynomite.coordinator.requests.lanes import NO_LANES
@@ -17,6 +18,9 @@ if TYPE_CHECKING:
     from trio_dynomite.storage.keyspace import StoreKeyspace
     from trio_dynomite.turn import Turn
 
+type FirstRounds = dict[Hashable, list[Callable[[list[bytes]], None]]]
+"""For the reads of each `DoubleRead` that others may still join, what gets its replies."""
+
 
 class Router(Protocol):
     """Decides where commands run. Its methods return the reply, or None if that comes later."""
@@ -27,6 +31,7 @@ class Router(Protocol):
     turn: Turn
     deadlines: Deadlines
     backend: Backend
+    first_rounds: FirstRounds
 
     @property
     def may_lock(self) -> bool:
