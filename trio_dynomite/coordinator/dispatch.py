@@ -234,6 +234,11 @@ class Dispatcher:
         """As in `Router`."""
         return self.locks is not None
 
+    def offer(self, request: Request) -> bytes | None:
+        """As in `Router`."""
+        assert self.locks is not None
+        return self.locks.spanning.offer(request)
+
     def has_excerpts(self, keys: list[bytes]) -> bool:
         """As in `Router`."""
         return self.locks is not None and self.locks.spanning.has_excerpts(keys)

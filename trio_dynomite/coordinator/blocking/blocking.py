@@ -184,7 +184,7 @@ class Blocked(Request):
         elif _reads_group(self.spec) and len(self.key_waits) > 1:
             self.is_checking = True
             check_groups(self.router, self.args, (self.read_level, self.write_level), self._checked)
-        elif _reads_stream(self.spec) and reads_everywhere(self.router, self):
+        elif _reads_stream(self.spec) and reads_everywhere(self.router, self.read_level):
             self.is_checking = True  # a primary that finds nothing asks nobody
             compare(self.router, self.spec.keys(self.args), self.read_level, self._fix_ids)
         else:

@@ -164,9 +164,11 @@ class Ledger:
     # Requests
 
     def expect(self, keys: Iterable[bytes], extents: Mapping[bytes, Extent]) -> None:
-        """Lock the missing keys of a request, whose turn may come later."""
+        """Lock the missing keys of a request whose turn comes later, and widen the excerpts of earlier ones.
+
+        Otherwise, after a recall, each request of a long queue would need a round of its own."""
         for key in keys:
-            if not ((lock := self._lock(key)).serves or lock.is_busy):
+            if key in self._wanted or not ((lock := self._lock(key)).serves or lock.is_busy):
                 self._add_wanted(key, extents.get(key))
 
     def lacking(
@@ -189,11 +191,6 @@ class Ledger:
         for key in keys:
             if not (lock := locks.get(key) or self._lock(key)).is_busy or lock.effects:
                 self._add_wanted(key, extents.get(key))
-
-    def widen(self, extents: Mapping[bytes, Extent]) -> None:
-        """Let the excerpts that earlier requests want be enough for this one, too."""
-        for key in extents.keys() & self._wanted.keys():
-            self._add_wanted(key, extents[key])
 
     def _add_wanted(self, key: bytes, extent: Extent | None) -> None:
         if key not in self._wanted or extent is None:

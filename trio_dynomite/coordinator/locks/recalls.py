@@ -20,7 +20,12 @@ from trio_dynomite.cluster.links.link import NO_LANE
 from trio_dynomite.coordinator.forwarding.group import Group
 from trio_dynomite.coordinator.locks.groups import Purpose, is_divided, is_group, keys_of, purpose_of
 from trio_dynomite.coordinator.locks.messages import WINDOW
-from trio_dynomite.coordinator.requests.internal_commands import BLOCKED_BY_LOCK, LARGE, WITH_DIGEST
+from trio_dynomite.coordinator.requests.internal_commands import (
+    ANY_LOCK,
+    BLOCKED_BY_LOCK,
+    LARGE_WRITE,
+    WITH_DIGEST,
+)
 from trio_dynomite.coordinator.requests.request import options_of
 from trio_dynomite.data.databases import hidden_prefix, slots_of_lock
 from trio_dynomite.protocol.calls import Recall
@@ -171,16 +176,20 @@ class Recalls:
         if self.are_free(keys):
             return False
         request = self.forwarder.hold(replica_set, spec, args, caller, goes_first=replica_set.is_ready)
-        if not replica_set.is_ready:
-            self._ask_primary(replica_set, request)
-        elif spec is WITH_DIGEST and args[1] == LARGE and self._has_large_write(keys):
+        if spec is WITH_DIGEST and self._is_blocked(args[1], keys):
             self.post.roster.turn.soon(partial(request.done, BLOCKED_BY_LOCK))
+        elif not replica_set.is_ready:
+            self._ask_primary(replica_set, request)
         else:
             self._wait(replica_set, keys, request.resume, request.lane)
         return True
 
-    def _has_large_write(self, keys: list[bytes]) -> bool:
-        """Not a large read: if these sent each other to the transaction coordinator, that might never end."""
+    def _is_blocked(self, stops_at: bytes, keys: list[bytes]) -> bool:
+        """Whether the part of a double read does not wait for these keys, which are not free.
+
+        If large reads sent each other to the transaction coordinator, that might never end."""
+        if stops_at != LARGE_WRITE:
+            return stops_at == ANY_LOCK
         names = {name for key in keys for name in self.locks.get(key, ())}
         return Purpose.REPLACE in map(purpose_of, filter(is_group, names))
 

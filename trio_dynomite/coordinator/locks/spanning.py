@@ -31,6 +31,7 @@ from attrs import define, field
 from trio_dynomite.cluster.replication.batch import is_unknown, nothing_done
 from trio_dynomite.commands.spec import CommandSpec, Gather, Routing
 from trio_dynomite.coordinator.forwarding.forward import Forward
+from trio_dynomite.coordinator.locks.hot_keys import OFFERED
 from trio_dynomite.coordinator.locks.job import NOT_LOCKED
 from trio_dynomite.coordinator.multi_key import atomic, scatter
 from trio_dynomite.coordinator.multi_key.gather import compare_found
@@ -145,8 +146,7 @@ class Joint(Request):
             reply = atomic.submit(spanning.router, spec, [spec.name.encode(), names, *args], self)
         else:
             self.since_s, self.lanes = spanning.router.turn.mono_s, NO_LANES
-            names += b" %d %.0f" % (spanning.roster.node.id, self.until_ms)
-            reply = spanning.submit_span(SPAN, [SPAN.name.encode(), names, *self.args], self)
+            reply = spanning.send(self, names)
         if reply is not None:
             self.done(reply)
 
@@ -293,7 +293,7 @@ class Spanning:
     def _finds_keys_everywhere(self, spec: CommandSpec, args: list[bytes], caller: Caller) -> bool:
         """Whether SORT must read the keys of its patterns in all datacenters."""
         has_patterns = spec.patterns is not None and bool(spec.patterns(args))
-        return has_patterns and primary_reads.reads_everywhere(self.router, caller)
+        return has_patterns and primary_reads.reads_everywhere(self.router, caller.read_level)
 
     def submit_divisible(self, spec: CommandSpec, args: list[bytes], caller: Caller) -> bytes | None:
         """Route a command that could run in parts."""
@@ -331,7 +331,7 @@ class Spanning:
     def submit(self, spec: CommandSpec, args: list[bytes], caller: Caller, script: bytes) -> bytes | None:
         """As `Router.submit_joint`."""
         if spec is SPAN:
-            return self.submit_span(spec, args, caller)
+            return self._submit_span(args, caller)
         if spec is TRY or spec is TRY_READING or spec is WITH_DIGEST:
             return atomic.submit(self.router, spec, args, caller)
         client = None if isinstance(caller, Request) else caller.lanes
@@ -343,11 +343,19 @@ class Spanning:
             return None
         return self._submit(spec, args, caller, script, client)
 
-    def submit_span(self, spec: CommandSpec, args: list[bytes], caller: Caller) -> bytes | None:
-        """Give a request in its wrapper `SPAN` to the transaction coordinator."""
+    def offer(self, request: Request) -> bytes | None:
+        """As in `Router`."""
+        return self.send(request, b"%b %b" % (self.next_attempt(), OFFERED))
+
+    def send(self, request: Request, names: bytes) -> bytes | None:
+        """Give a request to the transaction coordinator. `names`: its attempt and the one that it follows."""
+        header = b"%b %d %.0f" % (names, self.roster.node.id, request.until_ms)
+        return self._submit_span([SPAN.name.encode(), header, *request.args], request)
+
+    def _submit_span(self, args: list[bytes], caller: Caller) -> bytes | None:
         if (replica_set := self.router.table.of_key(self.commit_log)).is_primary:
-            return self.queue_here(spec, args, caller)
-        return self.router.elsewhere(replica_set, spec, args, caller)
+            return self.queue_here(SPAN, args, caller)
+        return self.router.elsewhere(replica_set, SPAN, args, caller)
 
     def may_span(self, request: Request) -> bool:
         """As in `Router`."""

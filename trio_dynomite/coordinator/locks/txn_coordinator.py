@@ -27,6 +27,7 @@ from trio_dynomite.coordinator.locks.commit_log import CommitLog
 from trio_dynomite.coordinator.locks.copies import SAMPLE, Copies, Draw, Run
 from trio_dynomite.coordinator.locks.group_copies import GroupCopies
 from trio_dynomite.coordinator.locks.groups import Purpose, keys_of_all, purpose_of_request
+from trio_dynomite.coordinator.locks.hot_keys import OFFERED, HotKeys
 from trio_dynomite.coordinator.locks.job import NOT_LOCKED, Job
 from trio_dynomite.coordinator.locks.ledger import Ledger
 from trio_dynomite.coordinator.locks.messages import WINDOW, level_on, may_write
@@ -113,6 +114,7 @@ class TxnCoordinator:
     ledger: Ledger | None = None
     """Its locks, while this node is the ready primary of the commit log."""
     _queue: list[Job | Recalled] = field(factory=list)
+    _hot_keys: HotKeys = field(factory=HotKeys)
     _numbers: int = 0
     _collecting: int = 0
     """How many requests have collected keys in the last turn."""
@@ -133,6 +135,9 @@ class TxnCoordinator:
         keys = dict.fromkeys(inner.keys(inner_args))
         if len(keys) > KEYS_MAX:
             return _TOO_MANY
+        name, after, origin, until_ms = args[1].split(b" ")
+        if after == OFFERED and not self._hot_keys.has_any(keys):
+            return BEHIND
         level = caller.write_level if inner.write else caller.read_level
         if (refusal := over_limit(self.load, caller) or self._why_not(keys, level)) is not None:
             return refusal
@@ -141,7 +146,7 @@ class TxnCoordinator:
             return refusal
         self._numbers += 1
         job = Job.of(caller, spec, args, caller.wait(), number=self._numbers, keys=keys, post=self.post)
-        job.name, job.after, origin, until_ms = args[1].split(b" ")
+        job.name, job.after = name, after
         job.origin, job.origin_until_ms = int(origin), float(until_ms)
         job.write_level, deadlines, turn = level, self.post.deadlines, self.router.turn
         job.deadline_s = deadlines.within(job.until_ms, turn, job.deadline_s)
@@ -154,8 +159,6 @@ class TxnCoordinator:
             job.grouped = frozenset(keys)
         job.begin(self.load, deadlines, turn.mono_s)
         self._queue.append(job)
-        if self.ledger is not None and len(job.keys) <= WINDOW and not job.grouped:
-            self.ledger.expect(job.keys, job.extents)
         self.wake()
         return None
 
@@ -182,7 +185,7 @@ class TxnCoordinator:
     @property
     def is_busy(self) -> bool:
         """Whether a tick may have work."""
-        if self.ledger is not None and not self.ledger.is_idle:
+        if self._hot_keys.is_busy or (self.ledger is not None and not self.ledger.is_idle):
             return True
         has_commit_log = self.post.commit_log in self.post.roster.store.hidden.records
         return bool(self._queue) or (has_commit_log and may_write(self._replica_set))
@@ -191,6 +194,7 @@ class TxnCoordinator:
         """Do what was left for later."""
         if self.ledger is not None:
             self.ledger.tick()
+        self._hot_keys.tick(self.router.turn.mono_s)
         self.post.say_busy(has_requests=bool(self._queue))
         for job in [one for one in self._queue if isinstance(one, Job) and one.is_waiting]:
             job.look_at_sender()
@@ -281,8 +285,8 @@ class TxnCoordinator:
                     names.add(one.name)
                     if one.grouped:
                         with_groups = one
-                    if not (is_first or one.is_collecting):
-                        ledger.widen(one.extents)
+                    elif not is_first and len(one.keys) <= WINDOW:
+                        ledger.expect(one.keys, one.extents)
                     if one.search is not None:
                         searching.append(one)
             else:
@@ -344,7 +348,7 @@ class TxnCoordinator:
         self, ledger: Ledger, job: Job, later: Iterable[Job | Recalled], done: list[tuple[Waiter, Job, Run]]
     ) -> bool:
         """Run a request if it has its keys. Return whether it is over."""
-        if job.after and job.after not in self.router.keyspace.passed:
+        if job.after not in (b"", OFFERED) and job.after not in self.router.keyspace.passed:
             job.done(BEHIND)
             return True
         if (elsewhere := self.post.executor.why_elsewhere) and (refusal := elsewhere(job.real_keys)):
@@ -380,6 +384,8 @@ class TxnCoordinator:
             job.done(run)
             return True
         ledger.add(run)
+        if job.after != OFFERED:
+            self._hot_keys.note_use(run.keys.keys())
         note_passed(self.router.keyspace, job.name)
         done.append((job.wait(), job, run))
         self._stay_alive(job)

@@ -8,8 +8,9 @@ current between them, whichever nodes have answered. Otherwise, the transaction 
 The moment that they show is not before the end of the first round. So until then, other clients with the same
 reads **join**, and get the same replies. That keeps many readers of hot keys from each paying for the writer.
 
-A large read has many parts, and each could wait for another large write. So it goes to the transaction
-coordinator as soon as one of them meets such a write.
+Each round could wait for the writer again. So a read that meets a lock is first offered to the transaction
+coordinator (`locks/hot_keys.py`), and waits only if that refuses. A large read has many parts, and each could
+wait for another large write. So it takes locks as soon as one of them meets such a write.
 
 `forwarding/joint_reads.py` does the same for the native core.
 
@@ -24,9 +25,12 @@ from attrs import define, field
 
 from trio_dynomite.coordinator.requests import primary_reads
 from trio_dynomite.coordinator.requests.internal_commands import (
+    ANY_LOCK,
+    BEHIND,
     BLOCKED_BY_LOCK,
     CROSS_SLOT,
-    LARGE,
+    LARGE_WRITE,
+    NO_LOCK,
     TRANSACTION,
     WITH_DIGEST,
     is_large,
@@ -44,7 +48,7 @@ if TYPE_CHECKING:
     from trio_dynomite.model import Level
 
 _NO_DIGEST = (BLOCKED_BY_LOCK, CROSS_SLOT, b"-ERR unknown command")
-"""It has met a large write, the ring has changed, or the node is of 0.5.0."""
+"""It has met a lock, the ring has changed, or the node is of 0.5.0."""
 _WORDS_AT_ONCE = 2000
 """More could not be read, or unlocked, within the timeout of one read."""
 
@@ -64,7 +68,8 @@ class DoubleRead:
     """Those of the client, if earlier requests may be under way."""
     split: Callable[[bytes], list[bytes]] = elements
     """Finds the replies in that of a transaction."""
-    _keys: list[bytes] = field(init=False)
+    _stops_at: bytes = field(default=NO_LOCK, init=False)
+    """The locks for which its parts do not wait."""
     _name: Hashable = field(default=None, init=False)
     """Its entry in `Router.first_rounds`, while it has one."""
     _readers: list[Callable[[list[bytes]], None]] = field(factory=list, init=False)
@@ -86,8 +91,25 @@ class DoubleRead:
             self._name, self.router.first_rounds[name] = name, self._readers
             self.lanes = NO_LANES  # it may outlive its first client
         self._readers.append(self.then)
-        self._keys = [*{key: None for _, read in self.reads for key in WITH_DIGEST.keys([b"", b"", *read])}]
-        self._read_next()
+        if is_large(sum([len(read) - 1 for _, read in self.reads])):
+            self._stops_at = LARGE_WRITE
+        elif self._name is not None and not primary_reads.reads_everywhere(self.router, self.level):
+            self._stops_at = ANY_LOCK
+        self._begin()
+
+    def _keys(self) -> list[bytes]:
+        return [*{key: None for _, read in self.reads for key in WITH_DIGEST.keys([b"", b"", *read])}]
+
+    def _begin(self) -> None:
+        """Run the first round, unless it would stop at a lock that this node knows."""
+        self._first, self._replies, self._needs_locks = None, [], False
+        knows_locks = self._stops_at == ANY_LOCK and self.router.keyspace.store.watched.locked
+        if knows_locks and not self.router.are_free(self._keys()):
+            self._offer()
+        else:
+            self._read_next()
+
+    # Rounds
 
     def _read_next(self) -> None:
         """Run the next reads, and go on when all have their replies."""
@@ -100,7 +122,7 @@ class DoubleRead:
         self._one_less()
 
     def _submit(self, replica_set: ReplicaSet, read: list[bytes], waiter: ReplyTo) -> None:
-        args = [WITH_DIGEST.name.encode(), LARGE if is_large(len(self._keys)) else b"", *read]
+        args = [WITH_DIGEST.name.encode(), self._stops_at, *read]
         request = Request(WITH_DIGEST, args, self.level, self.level, self.resp, self.lanes, waiter)
         if replica_set.is_retired:
             reply = self.router.submit(WITH_DIGEST, args, request)
@@ -123,40 +145,66 @@ class DoubleRead:
         self._missing -= 1
         if self._missing:
             return
-        if len(self._replies) < len(self.reads) and not (self._failure or self._needs_locks):
-            self.router.turn.soon(self._read_next)
-            return
-        self.router.first_rounds.pop(self._name, None)
-        self._name = None
         if self._failure is not None:
+            self._close()
             self._answer(self._failure)
+        elif self._stops_at == ANY_LOCK and BLOCKED_BY_LOCK in self._replies:
+            self._offer()
         elif self._needs_locks:
+            self._close()
             self._lock()
-        else:
-            self._end_round()
-
-    def _end_round(self) -> None:
-        if self._first is None:
+        elif len(self._replies) < len(self.reads):
+            self.router.turn.soon(self._read_next)
+        elif self._first is None:
+            self._close()
             self._first, self._replies = self._replies, []
             self._read_next()
         else:
             self._pass_on([without_digest(reply) for reply in self._replies])
 
+    def _close(self) -> None:
+        """Let no more clients join."""
+        self.router.first_rounds.pop(self._name, None)
+        self._name = None
+
+    # At the transaction coordinator
+
+    def _offer(self) -> None:
+        request = self._as_transaction(partial(self._offer_answered, len(self._readers)))
+        if (reply := self.router.offer(request)) is not None:
+            request.waiter.done(reply)
+
+    def _offer_answered(self, count: int, reply: bytes) -> None:
+        """Answer the first `count` readers. The others may have joined after the transaction has run."""
+        if reply == BEHIND or is_error(reply):
+            self._stops_at = NO_LOCK
+        else:
+            replies, served = self.split(reply), self._readers[:count]
+            del self._readers[:count]
+            for then in served:
+                then(replies)
+        if self._readers:
+            self._begin()
+        else:
+            self._close()
+
     def _lock(self) -> None:
         """Run the reads as a transaction. That sees only what the primaries of this datacenter have."""
-        router, reads, keys = self.router, [read for _, read in self.reads], self._keys
-        args = [TRANSACTION.name.encode(), pack_transaction([], [*reads]), *keys]
-        waiter = ReplyTo(self._answer)
-        request = Request(TRANSACTION, args, self.level, self.level, self.resp, NO_LANES, waiter)
+        router, request = self.router, self._as_transaction(self._answer)
 
         def transact(failure: bytes | None = None) -> None:
-            if (reply := failure or router.submit_joint(TRANSACTION, args, request, b"")) is not None:
-                waiter.done(reply)
+            if (reply := failure or router.submit_joint(TRANSACTION, request.args, request, b"")) is not None:
+                self._answer(reply)
 
-        if primary_reads.reads_everywhere(router, request):
-            primary_reads.compare(router, keys, self.level, transact)
+        if primary_reads.reads_everywhere(router, self.level):
+            primary_reads.compare(router, self._keys(), self.level, transact)
         else:
             transact()
+
+    def _as_transaction(self, then: Callable[[bytes], None]) -> Request:
+        packed = pack_transaction([], [read for _, read in self.reads])
+        args = [TRANSACTION.name.encode(), packed, *self._keys()]
+        return Request(TRANSACTION, args, self.level, self.level, self.resp, NO_LANES, ReplyTo(then))
 
     def _answer(self, reply: bytes) -> None:
         """Pass on an error, or the reply to the transaction."""

@@ -319,9 +319,9 @@ OWNED = _spec("\0owned", "write", _records, first=1, last=-1)
 PROBE = _spec("\0probe", "readonly", _probe, first=1, last=-1)
 """Does nothing. At a quorum level, its reply means that this node's copy of the keys is current."""
 WITH_DIGEST = _spec("\0with_digest", "readonly", _with_digest, keys_of=_keys_within)
-"""Arguments: LARGE or nothing, then a read. Replies with the digest of its records, and then an array with
-the read's own reply. The part of a large read gets BLOCKED_BY_LOCK if a large write has one of its keys."""
-LARGE = b"large"
+"""Arguments: the locks at which it gets BLOCKED_BY_LOCK instead of waiting, then a read. Replies with the
+digest of its records, and then an array with the read's own reply."""
+NO_LOCK, ANY_LOCK, LARGE_WRITE = b"", b"any", b"large"
 DIGEST = _spec("\0digest", "readonly", lambda ks, args: NULL[ks.resp])
 """Ends a group of reads. If the native core runs all in one step, it replies with their records' digest."""
 TRANSACTION = _spec("\0transaction", "write", _transaction, keys_of=lambda args: args[2:])

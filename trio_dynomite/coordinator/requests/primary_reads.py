@@ -33,7 +33,7 @@ def compares_first(
     `script` is that of `script_of`."""
     if not caller.read_level or caller.lanes is None or isinstance(caller, Request):
         return False
-    is_everywhere = reads_everywhere(router, caller)
+    is_everywhere = reads_everywhere(router, caller.read_level)
     if caller.write_level and not is_everywhere:
         return False
     if is_everywhere and spec.gather is not Gather.NO and router.is_for_txn_coordinator(spec, args, caller):
@@ -71,6 +71,6 @@ def compare(router: Router, keys: list[bytes], level: Level, then: Callable[[byt
     ask(router, VERSIONS, [VERSIONS.name.encode(), *keys], (level, level), ReplyTo(compared))
 
 
-def reads_everywhere(router: Router, caller: Caller) -> bool:
-    """Whether a caller's reads must see the writes of other datacenters."""
-    return caller.read_level is Level.DC_EACH_SAFE_QUORUM and bool(router.table.replica_sets[0].remote)
+def reads_everywhere(router: Router, level: Level) -> bool:
+    """Whether reads at this level must see the writes of other datacenters."""
+    return level is Level.DC_EACH_SAFE_QUORUM and bool(router.table.replica_sets[0].remote)

@@ -52,6 +52,9 @@ class Router(Protocol):
         """Route a request that runs in one step, on any number of keys. `script` is not empty if it may use
         keys that it does not name, and then identifies what does so."""
 
+    def offer(self, request: Request) -> bytes | None:
+        """Have the transaction coordinator run a transaction that reads locked keys. It may reply BEHIND."""
+
     def is_for_txn_coordinator(self, spec: CommandSpec, args: list[bytes], caller: Caller) -> bool:
         """Whether the keys of a request call for the transaction coordinator."""
 
