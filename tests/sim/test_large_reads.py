@@ -51,6 +51,8 @@ def test_read_that_meets_a_new_ring_locks_groups() -> None:
     assert cluster.ask("b1", mset(1, keys)) == "OK"
     cluster.delay("p1", SIX, 0.02)
     values = repeat(cluster, cluster.connect("p1"), [[["MGET", *keys]]], 0)
+    # With another rhythm, so that one of them is under way at the change.
+    repeat(cluster, cluster.connect("p1"), [[["EXISTS", *keys]]], 0.013)
     cluster.wait(1)
     locks = cluster.total("keys_borrowed")
 

@@ -28,6 +28,7 @@ from trio_dynomite.topology.partitioner import redis_slot
 if TYPE_CHECKING:
     from trio_dynomite.commands.keyspace import Keyspace
     from trio_dynomite.commands.spec import CommandSpec
+    from trio_dynomite.data.record import Record
 
 
 class Found(IntEnum):
@@ -41,22 +42,23 @@ class Found(IntEnum):
 
 def look_up(keyspace: StoreKeyspace, name: bytes) -> bytes:
     """Return the copy of a group that is being locked: a `Found` for each key, or the records of a read."""
-    store, now_ms, purpose = keyspace.store, keyspace.now_ms, purpose_of(name)
-    found, records = bytearray(), {}
-    for key in keys_of(name):
-        if store.records[slot := redis_slot(key)].get(key) is None:
-            found.append(Found.NOTHING)
-            continue
-        expire_before_lock(store, key, now_ms)
-        if purpose is Purpose.REPLACE:
-            found.append(Found.VALUE if keyspace.kind(key) else Found.DEAD)
-        elif purpose is Purpose.READ_OUTLINES and (
-            outline := excerpt_of(store.get(slot, key), OUTLINE, now_ms)
-        ):
-            records[key] = outline[0]
-        else:
-            records[key] = pack_record(store.get(slot, key))
-    return bytes(found) if purpose is Purpose.REPLACE else encode_body(records)
+    store, keys, purpose = keyspace.store, keys_of(name), purpose_of(name)
+    slots = {key: slot for key in keys if store.records[slot := redis_slot(key)].get(key) is not None}
+    for key in slots:
+        expire_before_lock(store, key, keyspace.now_ms)
+    if purpose is Purpose.REPLACE:
+        return bytes([_found(keyspace, key) if key in slots else Found.NOTHING for key in keys])
+    records = {key: store.get(slot, key) for key, slot in slots.items()}
+    return encode_body({key: _packed(record, purpose, keyspace.now_ms) for key, record in records.items()})
+
+
+def _found(keyspace: StoreKeyspace, key: bytes) -> Found:
+    return Found.VALUE if keyspace.kind(key) else Found.DEAD
+
+
+def _packed(record: Record, purpose: Purpose, now_ms: int) -> object:
+    outline = excerpt_of(record, OUTLINE, now_ms) if purpose is Purpose.READ_OUTLINES else None
+    return pack_record(record) if outline is None else outline[0]
 
 
 @define(eq=False)

@@ -1,6 +1,6 @@
 """A request at the transaction coordinator: the locks that it needs, and how long it may wait for them."""
 
-from collections.abc import Iterable, Set
+from collections.abc import Container, Iterable, Set
 from functools import partial
 from math import inf
 from typing import TYPE_CHECKING
@@ -37,19 +37,36 @@ _SLOW_SHARE = 1 / 8
 
 
 @define(eq=False)
+class Groups:
+    """The keys of a request that locks them in groups."""
+
+    keys: Set[bytes]
+    purpose: Purpose
+    ring: Ring | None = None
+    """The ring for which they were grouped."""
+    in_the_way: list[bytes] | None = None
+    """The other groups that have some of them. None: it has not looked yet."""
+
+    def make_way(self, ledger: Ledger, own: Container[bytes]) -> bool:
+        """Give back the groups in the way of those with the names `own`. Return whether all are back.
+
+        Participants would recall them, too, but only a few at a time."""
+        if self.in_the_way is None:
+            self.in_the_way = [name for name in ledger.groups_with(self.keys) if name not in own]
+        self.in_the_way = [name for name in self.in_the_way if name in ledger.locks]
+        if self.in_the_way:
+            ledger.give_back(self.in_the_way, lambda answer: None)
+        return not self.in_the_way
+
+
+@define(eq=False)
 class Job(Request):
     """A request that waits at the transaction coordinator."""
 
     number: int = field(kw_only=True)
     keys: dict[bytes, None] = field(kw_only=True)
     """The keys that it has declared, and those that its trials have found; or the names of their groups."""
-    grouped: Set[bytes] = frozenset()
-    """The keys in these groups."""
-    purpose: Purpose | None = None
-    ring: Ring | None = None
-    """The ring for which they were grouped."""
-    in_the_way: list[bytes] | None = None
-    """The other groups that have some of them. None: it has not looked yet."""
+    groups: Groups | None = None
     post: Post = field(kw_only=True)
     extents: dict[bytes, Extent] = field(factory=dict)
     """For the keys of which excerpts are enough, how much it needs."""
@@ -125,21 +142,23 @@ class Job(Request):
             self.done(NOT_LOCKED)
 
     @property
-    def real_keys(self) -> Iterable[bytes]:
+    def real_keys(self) -> Set[bytes]:
         """Its keys, whether they are in groups or not."""
-        return self.grouped or self.keys
+        return self.keys.keys() if self.groups is None else self.groups.keys
 
     def group(self) -> None:
         """If it has groups, make those that the present ring does not divide."""
-        if self.purpose is not None and self.ring is not (ring := self.post.table.ring):
-            self.ring, self.keys = ring, dict.fromkeys(names_of_groups(self.grouped, self.purpose, ring))
-            self.asked, self.missing, self.in_the_way = [], [], None
+        groups, ring = self.groups, self.post.table.ring
+        if groups is not None and groups.ring is not ring:
+            groups.ring, groups.in_the_way = ring, None
+            self.keys = dict.fromkeys(names_of_groups(groups.keys, groups.purpose, ring))
+            self.asked, self.missing = [], []
 
     def must_leave_to(self, earlier: Job) -> bool:
         """Whether it may not even ask for locks while that request with groups waits.
 
         Each would have the other's locks recalled, again and again."""
-        return bool(self.grouped) or not earlier.grouped.isdisjoint(self.keys)
+        return self.groups is not None or not earlier.real_keys.isdisjoint(self.keys)
 
     @property
     def is_collecting(self) -> bool:
@@ -185,7 +204,7 @@ class Job(Request):
     def acquire(self, ledger: Ledger) -> list[bytes]:
         """Lock the keys that it lacks, or begin to collect them. Return the first ones."""
         lacking = self._lacking(ledger, self.keys)
-        if lacking and self.grouped and not self._make_way(ledger):
+        if lacking and self.groups is not None and not self.groups.make_way(ledger, self.keys):
             return lacking
         if len(lacking) > WINDOW:
             self.collections += not self.is_collecting
@@ -193,17 +212,6 @@ class Job(Request):
             return self.missing[:WINDOW]
         ledger.want(lacking, self.extents)
         return lacking
-
-    def _make_way(self, ledger: Ledger) -> bool:
-        """Give back the groups in its way. Return whether all are back.
-
-        Participants would recall them, too, but only a few at a time."""
-        if self.in_the_way is None:
-            self.in_the_way = [name for name in ledger.groups_with(self.grouped) if name not in self.keys]
-        self.in_the_way = [name for name in self.in_the_way if name in ledger.locks]
-        if self.in_the_way:
-            ledger.give_back(self.in_the_way, lambda answer: None)
-        return not self.in_the_way
 
     def collect(self, ledger: Ledger, window: int) -> None:
         """Ask for more keys when half of the window has come, so that calls stay large."""

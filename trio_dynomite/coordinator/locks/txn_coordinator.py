@@ -28,7 +28,7 @@ from trio_dynomite.coordinator.locks.copies import SAMPLE, Copies, Draw, Run
 from trio_dynomite.coordinator.locks.group_copies import GroupCopies
 from trio_dynomite.coordinator.locks.groups import Purpose, keys_of_all, purpose_of_request
 from trio_dynomite.coordinator.locks.hot_keys import OFFERED, HotKeys
-from trio_dynomite.coordinator.locks.job import NOT_LOCKED, Job
+from trio_dynomite.coordinator.locks.job import NOT_LOCKED, Groups, Job
 from trio_dynomite.coordinator.locks.ledger import Ledger
 from trio_dynomite.coordinator.locks.messages import WINDOW, level_on, may_write
 from trio_dynomite.coordinator.locks.search import Search
@@ -151,12 +151,11 @@ class TxnCoordinator:
         job.write_level, deadlines, turn = level, self.post.deadlines, self.router.turn
         job.deadline_s = deadlines.within(job.until_ms, turn, job.deadline_s)
         job.since_s = turn.mono_s
-        if self._may_group and is_large(len(keys)):
-            job.purpose = purpose_of_request(inner, inner_args)
-        if job.purpose is None:
+        purpose = purpose_of_request(inner, inner_args) if self._may_group and is_large(len(keys)) else None
+        if purpose is None:
             job.extents = extents_of(inner, inner_args)
         else:
-            job.grouped = frozenset(keys)
+            job.groups = Groups(frozenset(keys), purpose)
         job.begin(self.load, deadlines, turn.mono_s)
         self._queue.append(job)
         self.wake()
@@ -283,7 +282,7 @@ class TxnCoordinator:
                 is_over = is_over or (one.is_collecting and self._collect(ledger, one, is_oldest=is_oldest))
                 if not is_over:
                     names.add(one.name)
-                    if one.grouped:
+                    if one.groups is not None:
                         with_groups = one
                     elif not is_first and len(one.keys) <= WINDOW:
                         ledger.expect(one.keys, one.extents)
@@ -370,14 +369,14 @@ class TxnCoordinator:
         if refusal is not None:
             job.done(refusal)
             return True
-        if job.purpose is Purpose.REPLACE:
-            run: Run | bytes | None = ledger.groups.replace(spec, args, job.keys)
-        elif job.grouped:
-            run = ledger.groups.read(spec, args, job.resp, job.keys)
-        else:
+        if job.groups is None:
             self.disk.eviction.participants_are_full = is_full
             run = self._run_on_copies(ledger, job, (spec, args), later)
             self.disk.eviction.participants_are_full = None
+        elif job.groups.purpose is Purpose.REPLACE:
+            run = ledger.groups.replace(spec, args, job.keys)
+        else:
+            run = ledger.groups.read(spec, args, job.resp, job.keys)
         if run is None:
             return not job.is_waiting
         if isinstance(run, bytes):
@@ -391,7 +390,7 @@ class TxnCoordinator:
         self._stay_alive(job)
         job.advanced()
         # Its deadline keeps this object for a while.
-        job.args, job.keys, job.grouped, job.extents = [], {}, frozenset(), {}
+        job.args, job.keys, job.groups, job.extents = [], {}, None, {}
         return True
 
     def _run_on_copies(
@@ -461,7 +460,7 @@ class TxnCoordinator:
             return
         keys, names = set(tried.keys), {tried.name}
         for job in islice(later, _AHEAD):
-            if isinstance(job, Recalled) or not job.is_waiting or job.is_collecting or job.grouped:
+            if isinstance(job, Recalled) or not job.is_waiting or job.is_collecting or job.groups:
                 continue
             if keys.isdisjoint(job.keys) and job.after not in names:
                 continue

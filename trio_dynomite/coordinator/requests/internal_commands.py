@@ -167,9 +167,8 @@ def scripts_of(ks: Any, spec: CommandSpec, args: list[bytes]) -> bytes:
     """Like `script_of`, also for a packed transaction."""
     if spec is not TRANSACTION:
         return script_of(ks, spec, args)
-    commands = [entry for entry in _decode(args[1])[1] if isinstance(entry, list)]
-    specs = [(INTERNAL.get(entry[0]) or find(entry), entry) for entry in commands]
-    return b"".join({queued_script_of(ks, one, entry): None for one, entry in specs if one is not None})
+    _, commands = _contents_of(spec, args)
+    return b"".join({queued_script_of(ks, one, entry): None for one, entry in commands if one is not None})
 
 
 def _try(ks: Any, args: list[bytes]) -> bytes:
@@ -239,6 +238,17 @@ def pack_transaction(watched: list[tuple[bytes, int]], commands: list[bytes | li
     return _encode([watched, commands])
 
 
+def _contents_of(
+    spec: CommandSpec, args: list[bytes]
+) -> tuple[bool, list[tuple[CommandSpec | None, list[bytes]]]]:
+    """Return whether a request has watched keys, and its commands: those of a transaction, or itself."""
+    if spec is not TRANSACTION:
+        return False, [(spec, args)]
+    watched, entries = _decode(args[1])
+    commands = [entry for entry in entries if isinstance(entry, list)]
+    return bool(watched), [(INTERNAL.get(entry[0]) or find(entry), entry) for entry in commands]
+
+
 def _transaction(ks: Any, args: list[bytes]) -> bytes:
     """Run all commands without interruption, unless a watched key has changed."""
     watched, commands = _decode(args[1])
@@ -283,8 +293,8 @@ def needs_memory(spec: CommandSpec, args: list[bytes]) -> bool:
 
 def may_grow(args: list[bytes]) -> bool:
     """Whether this packed transaction has a command that may need more memory."""
-    specs = [find(entry) for entry in _decode(args[1])[1] if isinstance(entry, list)]
-    return any("denyoom" in spec.flags for spec in specs if spec is not None)
+    _, commands = _contents_of(TRANSACTION, args)
+    return any("denyoom" in spec.flags for spec, _ in commands if spec is not None)
 
 
 def _run(ks: Any, args: list[bytes], user: bytes | None = None) -> bytes:
@@ -365,29 +375,27 @@ def only_reads(spec: CommandSpec, args: list[bytes]) -> bool:
         return not (find(args) or spec).write
     if spec is not TRANSACTION:
         return not spec.write or _stores_nothing(spec, args)
-    commands = [entry for entry in _decode(args[1])[1] if isinstance(entry, list)]
-    specs = [(INTERNAL.get(entry[0]) or find(entry), entry) for entry in commands]
-    return all(one is None or only_reads(one, entry) for one, entry in specs)
+    _, commands = _contents_of(spec, args)
+    return all(one is None or only_reads(one, entry) for one, entry in commands)
 
 
 def reads_only_records(spec: CommandSpec, args: list[bytes]) -> bool:
     """Whether a command or transaction needs nothing but the records of its keys, and changes none."""
-    watched, entries = _decode(args[1]) if spec is TRANSACTION else ((), [args])
-    for entry in [entry for entry in entries if isinstance(entry, list)]:
-        one = INTERNAL.get(entry[0]) or find(entry)
+    is_watching, commands = _contents_of(spec, args)
+    for one, entry in commands:
         if one is None or one.write or one.script or one.patterns or one.tells_usage or not one.keys(entry):
             return False
-    return not watched
+    return not is_watching
 
 
 def extents_of(spec: CommandSpec, args: list[bytes]) -> dict[bytes, Extent]:
     """Return how much a request needs of each key; nothing if it needs the whole values.
 
     WATCH does, because it compares their versions."""
-    watched, entries = _decode(args[1]) if spec is TRANSACTION else ((), [args])
+    is_watching, commands = _contents_of(spec, args)
     extents: dict[bytes, Extent] = {}
-    for entry in [entry for entry in entries if isinstance(entry, list)]:
-        if watched or (one := find(entry)) is None or one.extents is None:
+    for one, entry in commands:
+        if is_watching or one is None or one.extents is None:
             return {}
         keys = one.keys(entry)
         try:
