@@ -278,6 +278,8 @@ def _way_out(
         start = f"{verb} {words.names(stopped, 'or')}."
     elif running := [node["name"] for node in missing]:
         start = f"Solve the problem of {words.names(running, 'or')}."
+    elif not is_whole:
+        start = "Some replicas may lack writes: solve the other problems first."
     else:
         start = "See which nodes are reached from there."
     levels = datacenter["read_consistency"], datacenter["write_consistency"]

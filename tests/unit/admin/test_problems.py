@@ -88,6 +88,12 @@ def test_no_lower_level_is_advised_for_a_replica_that_is_unsure_of_its_writes(ki
     assert (problem["advice"], problem["command"]) == ("Start b1 or c1.", "")
 
 
+def test_replicas_that_may_lack_writes_are_not_taken_for_a_fault_of_the_network() -> None:
+    nodes, troubles = [node("a1", "a"), node("b1", "b"), node("c1", "c")], {"b1": [Trouble("no_quorum", NOW)]}
+    found = find_problems(document(nodes, is_readable=False, is_writable=False), troubles, SETTINGS)
+    assert only(found, "keys_unavailable")["advice"].startswith("Some replicas may lack writes")
+
+
 def test_no_lower_level_is_advised_if_no_replica_serves() -> None:
     nodes = [down("a1", "a")]
     found = find_problems(document(nodes, level="DC_ONE", is_readable=False, is_writable=False), {}, SETTINGS)
