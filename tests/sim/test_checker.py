@@ -128,6 +128,19 @@ def test_backups_that_are_restored_in_place_of_all_volumes_give_these_up():
     assert not keeps_counters(steps.format("a1 b1 c1"))
 
 
+@pytest.mark.parametrize(
+    ("steps", "storage"),
+    [
+        ("restore old; wipe", "disk"),
+        ("start; wait 4; stop; start; kill", "snapshots"),
+        ("start; wait 4; unplug", "rocksdb"),
+    ],
+    ids=["deleted backup", "kill after a snapshot", "power failure"],
+)
+def test_no_other_loss_on_the_disk_in_its_place_gives_a_volume_up(steps, storage):
+    assert keeps_counters(f"backup old; {ALL_HAVE_A_WRITE}; unmount; {steps}; start", storage=storage)
+
+
 def test_backups_that_are_restored_before_any_node_starts_keep_their_writes():
     assert keeps_counters("write a1; wait 0.5; backup new; stop; wipe; restore new a1; start a1")
 

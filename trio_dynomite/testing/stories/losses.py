@@ -50,6 +50,8 @@ class Volume:
     """The node has gone on with another disk, so this one is only an older copy."""
     met: set[str] = field(factory=set)
     """The nodes that have run beside that other disk, and have lost no data since."""
+    is_restored_over: bool = False
+    """An operator has restored a backup in its place, and the node still has that."""
 
 
 @define(eq=False, repr=False)
@@ -85,11 +87,18 @@ class Losses:
         An empty node may have copied such data from one that has recovered since."""
         return self._oldest < self.constants_written or any([one.is_unsynced for one in self.of.values()])
 
+    def note_restore(self, name: str) -> None:
+        """Note that an operator restores a backup of a node, which gives up a volume that is not mounted."""
+        if name in self.unmounted:
+            self.unmounted[name].is_restored_over = True
+
     def note(self, name: str, loss: Loss | None) -> None:
         """Note that the data of a node was replaced."""
         self.is_new = True
         for volume in self.unmounted.values():
             volume.met.discard(name)
+        if name in self.unmounted and loss is not None and loss.is_blank:  # it waits for its volume again
+            self.unmounted[name].is_restored_over = False
         if loss is not None:
             self._oldest = min(self._oldest, loss.taken or inf)
             self.of[name] = loss
@@ -127,9 +136,9 @@ class Losses:
     def excuse(self, datacenter: str, owners: Collection[str]) -> None:
         """Excuse the writes of a datacenter's clients that are on no disk of these nodes."""
         self.is_given_up = True
-        blank = [name for name in owners if self.of.get(name, BLANK).is_blank]
-        absent = [one for name, one in self.unmounted.items() if name in blank and not one.is_outdated]
-        disks = [*map(self.on, owners), *[one.stored for one in absent]]
+        absent = [one for name, one in self.unmounted.items() if name in owners]
+        intact = [one.stored for one in absent if not (one.is_outdated or one.is_restored_over)]
+        disks = [*map(self.on, owners), *intact]
         for item in self.clients.items:
             if item.datacenter == datacenter:
                 item.keep_only(disks)

@@ -86,6 +86,7 @@ def restore(stage: Stage, label: Label, *names: Node) -> None:
         stage.snapshots[name] = made[name].loss
         stage.settled_changes = min(stage.settled_changes, made[name].changes)
         stage.drained.discard(name)
+        stage.losses.note_restore(name)
         stage.lose(name, made[name].loss)
     if stage.losses.of.keys() >= set(stage.members):
         stage.unknown_removals = stage.storages.keys() - set(stage.members)
