@@ -163,6 +163,13 @@ def test_story_goes_on_with_the_operators_command_if_most_replicas_have_lost_the
     assert operators_steps(check(ONLY_C1_HAS_A_WRITE, has_limits=True, has_defaults=True)) == ["accept-loss"]
 
 
+@pytest.mark.parametrize("volume", ["", "unmount b1;"], ids=["mounted", "not mounted"])
+def test_deleted_node_is_lost_wherever_its_volume_is(volume):
+    steps = f"backup old; stop a1; restore old a1; wait 1.5; write b1; kill b1; {volume} edit a1 c1"
+
+    assert operators_steps(check(steps, has_limits=True, has_defaults=True)) == ["accept-loss"]
+
+
 def test_operator_also_empties_a_new_node_that_has_joined_a_cluster_that_was_given_up():
     steps = """
         stop; unmount; start a1; accept-loss a1; wait 1.5; start a2; wait 4; stop; mount a2

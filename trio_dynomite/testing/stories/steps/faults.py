@@ -158,7 +158,8 @@ def mount(stage: Stage, *names: Node) -> None:
         stage.cluster.mount(name)
         stage.snapshots[name] = volume.snapshot
         stage.full.discard(name)
-        losses.of.pop(name, None)
+        if name in stage.members:  # the volume of a deleted node does not bring that node back
+            losses.of.pop(name, None)
         stage.lose(name, Loss(volume.taken, is_hidden=True) if volume.is_outdated else volume.loss)
 
 
