@@ -115,8 +115,7 @@ class StoredState:
             stored["last_loss"] = self.last_loss
         if store.capabilities.is_scannable:
             stored |= self._about_data()
-            if decode_stored(store.metadata.members).is_other_disk != self.roster.own.data.is_other_disk:
-                self.members.stored.keep()
+            self.members.stored.keep_disk()
         if (encoded := msgspec.msgpack.encode(stored)) != store.metadata.identity:
             store.metadata.keep_identity(encoded)
 

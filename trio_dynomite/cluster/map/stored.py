@@ -39,6 +39,8 @@ class StoredMembers:
     _has_begun: bool = False
     _recalled: list[str] | None = None
     """The members that its own data names, unless that may be outdated. An earlier `init` wrote none."""
+    _was_other_disk: bool | None = None
+    """What `keep` has last stored."""
 
     @property
     def last_ring(self) -> LastRing:
@@ -132,6 +134,12 @@ class StoredMembers:
                 is_other_disk=roster.own.data.is_other_disk,
             )
             roster.store.metadata.keep_members(members)
+            self._was_other_disk = roster.own.data.is_other_disk
+
+    def keep_disk(self) -> None:
+        """Store the members again if they no longer say whether this node runs with another disk."""
+        if self._was_other_disk != self.roster.own.data.is_other_disk:
+            self.keep()
 
     def keeps_data(self, name: str) -> bool:
         """Whether a member's data may outlive it.
