@@ -83,20 +83,24 @@ class StoredState:
             own.data = own.data.lost_writes()
 
     def _is_other_disk(self, stored: dict[str, Any]) -> bool:
-        """Whether data is missing, and neither the settings nor a backup explain that.
-
-        They explain only what this disk has lost. If it was another one before that, it still is."""
+        """Whether data is missing, and neither the settings nor a backup explain that."""
         store, start = self.roster.store, self.roster.store.start
         if not (self.identity.is_durable and store.capabilities.is_scannable):
             return False
-        is_of_old_release = store.is_restored and not stored
-        is_new = self.data_ring.ring is None and not (start.has_lost_data or is_of_old_release)
+        if start.lost_files or start.is_superseded:
+            return True
         was_other = decode_stored(store.metadata.members if stored else store.last_members).is_other_disk
-        is_backup = store.keeps_every_write and self.data_ring.may_predate_moves
-        if (is_backup or self.data_ring.held) and not stored.get("is_behind"):
-            was_other = False  # this data has waited for no former disk, whatever was in its place before
-        is_unknown = was_other is None or not stored
-        return bool(start.lost_files or start.is_superseded or was_other or (is_new and is_unknown))
+        if was_other:  # the settings explain only what this disk has lost, and not the former one
+            return not self._awaits_no_disk(stored)
+        if stored and was_other is not None:  # an earlier run has judged this data
+            return False
+        is_of_old_release = store.is_restored and not stored
+        return self.data_ring.ring is None and not (start.has_lost_data or is_of_old_release)
+
+    def _awaits_no_disk(self, stored: dict[str, Any]) -> bool:
+        """Whether this data has waited for no former disk, whatever was in its place before."""
+        is_backup = self.roster.store.keeps_every_write and self.data_ring.may_predate_moves
+        return bool(is_backup or self.data_ring.held) and not stored.get("is_behind")
 
     def keep(self) -> None:
         """Store the value if it has changed."""
