@@ -39,8 +39,11 @@ async def wait_free(settings: Settings, name: str, stop: trio.Event) -> None:
     """Wait until the ports and data of node `name` are free, or `stop` is set. Raises TakenError."""
     until_s = trio.current_time() + settings.timeouts.stop + MARGIN_S
     folder, is_logged = store_factory.folder_of(settings, name), False
-    while not stop.is_set() and (taken := next(_taken(settings, name), None)) is not None:
-        if is_saving(settings.storage.path, name) or is_converted_now(folder):
+    while not stop.is_set():
+        is_converted = is_converted_now(folder)
+        if (taken := next(_taken(settings, name, is_converted=is_converted), None)) is None:
+            return
+        if is_converted or is_saving(settings.storage.path, name):
             until_s = trio.current_time() + settings.timeouts.stop + MARGIN_S
         if trio.current_time() >= until_s:
             raise TakenError(f"{taken} is in use: {await _by_whom(settings, name)}")
@@ -51,7 +54,7 @@ async def wait_free(settings: Settings, name: str, stop: trio.Event) -> None:
             await stop.wait()
 
 
-def _taken(settings: Settings, name: str) -> Iterator[str]:
+def _taken(settings: Settings, name: str, *, is_converted: bool) -> Iterator[str]:
     """The ports and directories that are in use."""
     node = settings.node(name)
     tcp, udp = socket.SOCK_STREAM, socket.SOCK_DGRAM
@@ -68,7 +71,7 @@ def _taken(settings: Settings, name: str) -> Iterator[str]:
             yield f"{endpoint((node.host, port))} ({setting} of {name})"
     folder = store_factory.folder_of(settings, name)
     has_database = settings.engine_of(node) == kinds.ROCKSDB
-    if is_converted_now(folder) or (has_database and _is_locked(folder / "LOCK")):
+    if is_converted or (has_database and _is_locked(folder / "LOCK")):
         yield f"{folder} (data of {name})"
 
 
