@@ -89,7 +89,7 @@ def test_a_cache_with_the_name_of_a_database_leaves_its_record() -> None:
     cluster.wipe(NODES, storage="memory")
     cluster.start()
     assert_serves(cluster)
-    assert all(map(cluster.has_cluster_id, cluster.nodes))
+    assert all(map(cluster.cluster_id, cluster.nodes))
 
 
 @with_both_files

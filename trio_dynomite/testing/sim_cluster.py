@@ -438,12 +438,8 @@ class SimCluster:
         """Whether a node runs, and says that it has all writes that it has acknowledged."""
         return self._node(node).is_open and self._node(node).coordinator.own.fitness.may_serve_quorums
 
-    def has_cluster_id(self, node: str) -> bool:
-        """Whether a machine has the file `cluster.id`."""
-        return self._node(node).recorded is not None
-
     def cluster_id(self, node: str) -> int:
-        """The id in that file; 0 without it."""
+        """The id in a machine's file `cluster.id`; 0 without that file."""
         recorded = self._node(node).recorded
         return 0 if recorded is None else recorded.cluster
 

@@ -193,7 +193,7 @@ def _may_need_operator(stage: Stage) -> bool:
     lost, has_moved = stage.losses.of, stage.changes > stage.settled_changes
     if set(stage.storages.values()) == {"memory"}:
         return False
-    if not any(map(stage.cluster.has_cluster_id, stage.members)):  # a damaged file may be of a cluster
+    if not any(map(stage.cluster.cluster_id, stage.members)):  # a damaged file may be of a cluster
         return any([one.is_blank for one in lost.values()])
     if stage.losses.groups and not has_moved:
         groups = [(group, group & lost.keys()) for group in stage.losses.groups]

@@ -194,7 +194,7 @@ class Stage:
         """A node in memory on a new machine begins a cache if no older node is left that it could meet."""
         if CREATED in line and self.story.has_limits and self.is_cold:
             name = line.split()[1]
-            if self.storages.get(name) == "memory" and not self.cluster.has_cluster_id(name):
+            if self.storages.get(name) == "memory" and not self.cluster.cluster_id(name):
                 self.losses.excuse_all()
 
     def end(self, names: list[str], *, is_orderly: bool, power: bool = False) -> None:
@@ -255,7 +255,7 @@ class Stage:
 
     def _owners(self) -> list[str]:
         """The members, and the deleted nodes that some of them still count on."""
-        knowing = [name for name in self.members if self.cluster.has_cluster_id(name)]
+        knowing = [name for name in self.members if self.cluster.cluster_id(name)]
         known = {name for member in knowing for name in self.cluster.ring_of(member)}
         return [name for name in self.storages if name in self.members or name in known]
 

@@ -124,7 +124,7 @@ def replace(stage: Stage, *names: Node) -> None:
     """As `wipe`, but the machines are new, so they also lack `cluster.id`."""
     chosen = stopped(stage, names)
     others = [name for name in stage.members if name not in chosen and stage.strangers.is_seed(name)]
-    is_recorded = any(map(stage.cluster.has_cluster_id, set(others) - stage.leaving))
+    is_recorded = any(map(stage.cluster.cluster_id, set(others) - stage.leaving))
     require(is_recorded or not stage.story.has_limits, "that is how a new cluster is set up")
     wipe(stage, *chosen)
     for name in chosen:
