@@ -512,9 +512,9 @@ class SimCluster:
         """The logs of all nodes. Each line has the time, the node, the event and its fields."""
         return self._simulation.notes
 
-    def follow_log(self, on_line: Callable[[str], None]) -> None:
-        """Call this with each line from now on, within the turn that logs it."""
-        self._simulation.on_note = on_line
+    def follow_log(self, on_event: Callable[[str, str, Mapping[str, object]], None]) -> None:
+        """Call this with the node, the event and the fields of each line, within the turn that logs it."""
+        self._simulation.on_note = on_event
 
     def logged(self, event: str, node: str = "") -> list[str]:
         """The lines of the log with this event, of one node or of all."""

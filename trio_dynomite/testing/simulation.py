@@ -5,7 +5,7 @@ the task that connects to peers. All random choices come from one seed.
 """
 
 import random
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 
 from attrs import define, evolve, field
 
@@ -44,8 +44,8 @@ class Simulation:
     """The number of crashes."""
     notes: list[str] = field(factory=list)
     """The logs of all nodes, with the time."""
-    on_note: Callable[[str], None] = lambda line: None
-    """Called with each line that a node logs."""
+    on_note: Callable[[str, str, Mapping[str, object]], None] = lambda name, event, pairs: None
+    """Called with the node, the event and the fields of each line that is logged."""
 
     def __attrs_post_init__(self) -> None:
         self.rng = random.Random(self.seed)
@@ -95,7 +95,7 @@ class Simulation:
 
         def log(event: str, **pairs: object) -> None:
             self.notes.append(f"{self.timeline.now_s:9.4f} {name} {event} {pairs}")
-            self.on_note(self.notes[-1])
+            self.on_note(name, event, pairs)
 
         return log
 

@@ -1,7 +1,7 @@
 """The state of a story that is being played: its cluster, its clients, and what has happened to the nodes."""
 
 import random
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Collection, Iterable, Mapping
 from functools import partial
 from math import inf
 from types import MappingProxyType
@@ -190,12 +190,12 @@ class Stage:
             self.cluster.start(name)
         self.wait(MEETING_S if must_meet else 0.0)
 
-    def _excuse_new_cache(self, line: str) -> None:
+    def _excuse_new_cache(self, name: str, event: str, fields: Mapping[str, object]) -> None:
         """A node in memory on a new machine begins a cache if no older node is left that it could meet."""
-        if CREATED in line and self.story.has_limits and self.is_cold:
-            name = line.split()[1]
-            if self.storages.get(name) == "memory" and not self.cluster.cluster_id(name):
-                self.losses.excuse_all()
+        has_created = event == "members.introduced" and fields["how"] == CREATED
+        may_begin = self.story.has_limits and self.is_cold and self.storages.get(name) == "memory"
+        if has_created and may_begin and not self.cluster.cluster_id(name):
+            self.losses.excuse_all()
 
     def end(self, names: list[str], *, is_orderly: bool, power: bool = False) -> None:
         """Stop or kill nodes, and note what their storage loses."""
