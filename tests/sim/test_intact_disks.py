@@ -51,6 +51,16 @@ def test_tombstones_are_not_collected_without_a_volume_that_nodes_wait_for():
     check(steps, settings={"repair.interval": 0.5, "repair.tombstone_grace": 0.3})
 
 
+def test_memory_limit_does_not_hurry_tombstones_away_without_a_volume_that_nodes_wait_for():
+    steps = "write a1; stop b1; wait 1.5; write a1; stop a1 c1; wipe c1; unmount a1; start; wait 4; end"
+    story = check(steps, storage="snapshots", settings={"limits.max_memory": 150_000})
+    deletions = [one for key in range(300) for one in (f"SET {key} v", f"DEL {key}")]
+
+    story.stage.cluster.connect("b1", "DC_ONE").send(*deletions)
+
+    story.then("wait 3; stop a1; mount a1; start a1; wait 4; read b1; settle")
+
+
 def test_snapshots_that_are_restored_on_new_disks_need_no_operator():
     steps = """
         backup old; stop b1 c1; wipe b1 c1; start; wait 4; kill b1 c1; restore old b1 c1
