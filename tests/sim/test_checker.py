@@ -170,6 +170,13 @@ def test_deleted_node_is_lost_wherever_its_volume_is(volume):
     assert operators_steps(check(steps, has_limits=True, has_defaults=True)) == ["accept-loss"]
 
 
+@pytest.mark.parametrize(("move", "needed"), [("", []), ("move a1 a1x;", ["set"])], ids=["stayed", "moved"])
+def test_operator_corrects_the_seeds_of_a_restored_node_only_if_they_name_no_former_member(move, needed):
+    steps = f"stop; {move} start; wait 4; remove a1; settle; backup old; kill a2; restore old"
+
+    assert operators_steps(check(steps, nodes="a1 a2", seeds="a1 a2", has_limits=True)) == needed
+
+
 def test_operator_also_empties_a_new_node_that_has_joined_a_cluster_that_was_given_up():
     steps = """
         stop; unmount; start a1; accept-loss a1; wait 1.5; start a2; wait 4; stop; mount a2

@@ -136,7 +136,7 @@ def _operate(stage: Stage) -> None:
             _delete_former_seeds(stage)
         _note(stage, f"create {name}")
         actions.create(stage, name)
-    elif _has_foreign_seed(stage):
+    elif _has_foreign_seed(stage) or _waits_at_vacated_seed(stage):
         _delete_former_seeds(stage)
     elif stage.strangers.seeds is not None and stage.serving:
         _remove_again(stage, stage.serving[0])
@@ -153,6 +153,14 @@ def _has_foreign_seed(stage: Stage) -> bool:
     hosts = set(stage.strangers.seeds or ()) - set(map(stage.strangers.host_of, stage.members))
     refusals = [f"refused by the seed {host}:" for host in hosts]
     return any([one in stage.cluster.why_not_ready(name) for name in stage.members for one in refusals])
+
+
+def _waits_at_vacated_seed(stage: Stage) -> bool:
+    """Whether a restored node waits for a seed's former address, where a later member could have its keys."""
+    vacated = set(stage.strangers.seeds or ()) - set(map(stage.strangers.host_of, stage.storages))
+    older = {name for name, loss in stage.losses.of.items() if not (loss.is_blank or loss.is_unsynced)}
+    asking = [name for name in stage.members if vacated and name in older]
+    return any([_says(stage, name, "correct cluster.seeds") for name in asking])
 
 
 def _delete_former_seeds(stage: Stage) -> None:
