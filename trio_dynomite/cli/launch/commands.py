@@ -108,7 +108,7 @@ def _print_former_lines(
     stated = stated_in(options.file, os.environ, options.set).difference(unstated)
     if lines := upgrade.former_lines(settings, stated):
         print("\nIf you upgrade from 0.5.0, these lines keep its behaviour (docs/upgrade.md).")
-        print("Add only those that you need, since some of them let a failure lose writes:\n")
+        print("A rolling upgrade needs those for TLS and access. The others may let a failure lose writes:\n")
         print(upgrade.as_toml(lines), end="")
 
 
