@@ -25,13 +25,13 @@ def split_writes(patch: pytest.MonkeyPatch) -> None:
 
 
 def read_once(patch: pytest.MonkeyPatch) -> None:
-    honest = DoubleRead._end_round
+    honest = DoubleRead._read_next
 
-    def end_round(self: DoubleRead) -> None:
-        self._first = self._replies
+    def read_next(self: DoubleRead) -> None:
+        self._replies = self._first or self._replies
         honest(self)
 
-    patch.setattr(DoubleRead, "_end_round", end_round)
+    patch.setattr(DoubleRead, "_read_next", read_next)
 
 
 def pop_in_parts(patch: pytest.MonkeyPatch) -> None:
