@@ -162,7 +162,8 @@ def test_older_node_is_refused_until_all_are_upgraded_and_no_key_is_lost(
 
     logging = [early] if commit == FIRST else [early, older]  # the first release logs no refusals
     wait_until(lambda: all([WAY in node.log_text() for node in logging]), "the refusal is logged")
-    wait_until(lambda: WAY in forking.run("status", cwd=early.directory).stderr, "status shows the refusal")
+    status = ("status", "--at", f"127.0.0.1:{early.admin_port}")  # else it prefers a node that serves
+    wait_until(lambda: WAY in forking.run(*status, cwd=early.directory).stderr, "status shows the refusal")
     assert not older.sees(early.name)
     with client(older, QUORUM) as connected:
         assert connected.set("meanwhile", "meanwhile")
