@@ -46,6 +46,17 @@ def test_reads_take_turns_with_large_writes_and_lock_groups() -> None:
     assert cluster.total("keys_borrowed") < GROUPS_MAX * (len(written) + len(values) + len(counts) + 3)
 
 
+def test_waiting_requests_on_the_same_keys_share_their_groups() -> None:
+    cluster, replies = started(nodes=SIX), list[Any]()
+    for number in range(20):
+        cluster.connect("a1").send(mset(number, KEYS[: 100 + number % 2]), then=replies.extend)
+
+    cluster.wait_until(lambda: len(replies) == 20)
+
+    assert set(replies) == {"OK"}
+    assert cluster.total("keys_borrowed") <= 3 * len(cluster.nodes) + 1
+
+
 def test_read_that_meets_a_new_ring_locks_groups() -> None:
     cluster, keys = started(nodes=SIX, seeds="a1 b1 c1"), KEYS[:100]
     assert cluster.ask("b1", mset(1, keys)) == "OK"

@@ -7,6 +7,7 @@ import pytest
 from tests.sim.planted.planting import Plant, find
 from trio_dynomite.coordinator.blocking import blocking
 from trio_dynomite.coordinator.locks import groups, recalls
+from trio_dynomite.coordinator.locks.job import Groups
 from trio_dynomite.coordinator.locks.participant import Participant
 from trio_dynomite.coordinator.locks.spanning import Spanning
 from trio_dynomite.coordinator.requests.double_read import DoubleRead
@@ -40,6 +41,7 @@ def pop_in_parts(patch: pytest.MonkeyPatch) -> None:
 
 def lock_keys_twice(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(Participant, "_other_locks", lambda self, names, keys: [])
+    patch.setattr(Groups, "make_way", lambda self, ledger, own: True)
 
 
 def lock_only_first_of_group(patch: pytest.MonkeyPatch) -> None:

@@ -45,14 +45,20 @@ class Groups:
     ring: Ring | None = None
     """The ring for which they were grouped."""
     in_the_way: list[bytes] | None = None
-    """The other groups that have some of them. None: it has not looked yet."""
+    """The other locks that have some of them. None: it has not looked yet."""
+
+    def may_serve(self, later: Groups) -> bool:
+        """Whether a later request can share these. Not once they are asked for: others would starve."""
+        return self.ring is None and self.purpose is later.purpose and self.keys == later.keys
 
     def make_way(self, ledger: Ledger, own: Container[bytes]) -> bool:
-        """Give back the groups in the way of those with the names `own`. Return whether all are back.
+        """Give back the locks in the way of the groups with the names `own`. Return whether all are back.
 
-        Participants would recall them, too, but only a few at a time."""
+        Participants would recall them, too, but that takes several calls, and only a few at a time."""
         if self.in_the_way is None:
-            self.in_the_way = [name for name in ledger.groups_with(self.keys) if name not in own]
+            singles = [key for key, lock in ledger.locks.items() if lock.serves and key in self.keys]
+            others = [name for name in ledger.groups_with(self.keys) if name not in own]
+            self.in_the_way = others + singles[:WINDOW]
         self.in_the_way = [name for name in self.in_the_way if name in ledger.locks]
         if self.in_the_way:
             ledger.give_back(self.in_the_way, lambda answer: None)

@@ -157,9 +157,19 @@ class TxnCoordinator:
         else:
             job.groups = Groups(frozenset(keys), purpose)
         job.begin(self.load, deadlines, turn.mono_s)
-        self._queue.append(job)
+        self._queue.insert(self._place_for(job), job)
         self.wake()
         return None
+
+    def _place_for(self, job: Job) -> int:
+        """Return the end of the queue, or the place behind a request whose groups can serve this one, too.
+
+        Requests with groups run one after the other, so each in between costs a round of locks."""
+        if job.groups is not None and not job.after:
+            for at, one in reversed(list(enumerate(self._queue))):
+                if isinstance(one, Job) and one.groups is not None and one.groups.may_serve(job.groups):
+                    return at + 1
+        return len(self._queue)
 
     @property
     def _may_group(self) -> bool:
@@ -291,7 +301,8 @@ class TxnCoordinator:
             else:
                 if one.only_changed:
                     one.keys, one.only_changed = dict.fromkeys(ledger.changed(one.keys)), False
-                is_due = behind.isdisjoint(one.keys) or self._passes(ledger, one, searching)
+                taken = [*one.keys, *ledger.groups_with(one.keys)]
+                is_due = behind.isdisjoint(taken) or self._passes(ledger, one, searching)
                 is_over = is_due and ledger.give_back(one.keys, one.answer)
             if not is_over:
                 self._queue.append(one)
