@@ -5,6 +5,7 @@ So a read that meets a lock is first **offered** to the transaction coordinator,
 key. For other keys, one recall costs less than locks on all keys of the read.
 
 An offered read makes no key hot. Else readers would keep each other there after the last writer has gone.
+Neither does a request on very many keys, which would take long to count.
 """
 
 from collections import Counter

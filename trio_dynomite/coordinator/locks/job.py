@@ -79,6 +79,8 @@ class Job(Request):
     name: bytes = b""
     after: bytes = b""
     """The name of its client's request that must run first."""
+    is_offered: bool = False
+    """Whether it is a read that could also wait for a recall (`hot_keys.py`)."""
     origin: int = 0
     """The id of its client's node."""
     origin_until_ms: float = inf

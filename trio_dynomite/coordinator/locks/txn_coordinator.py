@@ -136,7 +136,7 @@ class TxnCoordinator:
         if len(keys) > KEYS_MAX:
             return _TOO_MANY
         name, after, origin, until_ms = args[1].split(b" ")
-        if after == OFFERED and not self._hot_keys.has_any(keys):
+        if (is_offered := after == OFFERED) and not self._hot_keys.has_any(keys):
             return BEHIND
         level = caller.write_level if inner.write else caller.read_level
         if (refusal := over_limit(self.load, caller) or self._why_not(keys, level)) is not None:
@@ -146,7 +146,7 @@ class TxnCoordinator:
             return refusal
         self._numbers += 1
         job = Job.of(caller, spec, args, caller.wait(), number=self._numbers, keys=keys, post=self.post)
-        job.name, job.after = name, after
+        job.name, job.after, job.is_offered = name, b"" if is_offered else after, is_offered
         job.origin, job.origin_until_ms = int(origin), float(until_ms)
         job.write_level, deadlines, turn = level, self.post.deadlines, self.router.turn
         job.deadline_s = deadlines.within(job.until_ms, turn, job.deadline_s)
@@ -166,9 +166,9 @@ class TxnCoordinator:
 
         Requests with groups run one after the other, so each in between costs a round of locks."""
         if job.groups is not None and not job.after:
-            for at, one in reversed(list(enumerate(self._queue))):
+            for from_end, one in enumerate(reversed(self._queue)):
                 if isinstance(one, Job) and one.groups is not None and one.groups.may_serve(job.groups):
-                    return at + 1
+                    return len(self._queue) - from_end
         return len(self._queue)
 
     @property
@@ -299,11 +299,7 @@ class TxnCoordinator:
                     if one.search is not None:
                         searching.append(one)
             else:
-                if one.only_changed:
-                    one.keys, one.only_changed = dict.fromkeys(ledger.changed(one.keys)), False
-                taken = [*one.keys, *ledger.groups_with(one.keys)]
-                is_due = behind.isdisjoint(taken) or self._passes(ledger, one, searching)
-                is_over = is_due and ledger.give_back(one.keys, one.answer)
+                is_over = self._give_back(ledger, one, behind, searching)
             if not is_over:
                 self._queue.append(one)
                 if isinstance(one, Job) and one.is_collecting:
@@ -330,6 +326,14 @@ class TxnCoordinator:
                 job.request_id.record(replica_set.batch, [run.reply])
             if run.messages:
                 self.messages.record(replica_set, replica_set.batch, run.messages)
+
+    def _give_back(self, ledger: Ledger, recall: Recalled, needed: set[bytes], searching: list[Job]) -> bool:
+        """Serve a recall, unless it waits for the requests that have `needed`. Return whether it is over."""
+        if recall.only_changed:
+            recall.keys, recall.only_changed = dict.fromkeys(ledger.changed(recall.keys)), False
+        is_first = needed.isdisjoint(recall.keys) and needed.isdisjoint(ledger.groups_with(recall.keys))
+        is_due = is_first or self._passes(ledger, recall, searching)
+        return is_due and ledger.give_back(recall.keys, recall.answer)
 
     def _passes(self, ledger: Ledger, recall: Recalled, searching: list[Job]) -> bool:
         """Whether a recall has waited long enough for the earlier requests on its keys.
@@ -358,7 +362,7 @@ class TxnCoordinator:
         self, ledger: Ledger, job: Job, later: Iterable[Job | Recalled], done: list[tuple[Waiter, Job, Run]]
     ) -> bool:
         """Run a request if it has its keys. Return whether it is over."""
-        if job.after not in (b"", OFFERED) and job.after not in self.router.keyspace.passed:
+        if job.after and job.after not in self.router.keyspace.passed:
             job.done(BEHIND)
             return True
         if (elsewhere := self.post.executor.why_elsewhere) and (refusal := elsewhere(job.real_keys)):
@@ -394,7 +398,7 @@ class TxnCoordinator:
             job.done(run)
             return True
         ledger.add(run)
-        if job.after != OFFERED:
+        if not (job.is_offered or job.groups or len(run.keys) > WINDOW):
             self._hot_keys.note_use(run.keys.keys())
         note_passed(self.router.keyspace, job.name)
         done.append((job.wait(), job, run))

@@ -68,6 +68,7 @@ class DoubleRead:
     """Those of the client, if earlier requests may be under way."""
     split: Callable[[bytes], list[bytes]] = elements
     """Finds the replies in that of a transaction."""
+    _keys: list[bytes] = field(init=False)
     _stops_at: bytes = field(default=NO_LOCK, init=False)
     """The locks for which its parts do not wait."""
     _name: Hashable = field(default=None, init=False)
@@ -91,20 +92,17 @@ class DoubleRead:
             self._name, self.router.first_rounds[name] = name, self._readers
             self.lanes = NO_LANES  # it may outlive its first client
         self._readers.append(self.then)
-        if is_large(sum([len(read) - 1 for _, read in self.reads])):
+        self._keys = [*{key: None for _, read in self.reads for key in WITH_DIGEST.keys([b"", b"", *read])}]
+        if is_large(len(self._keys)):
             self._stops_at = LARGE_WRITE
         elif self._name is not None and not primary_reads.reads_everywhere(self.router, self.level):
             self._stops_at = ANY_LOCK
         self._begin()
 
-    def _keys(self) -> list[bytes]:
-        return [*{key: None for _, read in self.reads for key in WITH_DIGEST.keys([b"", b"", *read])}]
-
     def _begin(self) -> None:
         """Run the first round, unless it would stop at a lock that this node knows."""
         self._first, self._replies, self._needs_locks = None, [], False
-        knows_locks = self._stops_at == ANY_LOCK and self.router.keyspace.store.watched.locked
-        if knows_locks and not self.router.are_free(self._keys()):
+        if self._stops_at == ANY_LOCK and not self.router.are_free(self._keys):
             self._offer()
         else:
             self._read_next()
@@ -197,13 +195,13 @@ class DoubleRead:
                 self._answer(reply)
 
         if primary_reads.reads_everywhere(router, self.level):
-            primary_reads.compare(router, self._keys(), self.level, transact)
+            primary_reads.compare(router, self._keys, self.level, transact)
         else:
             transact()
 
     def _as_transaction(self, then: Callable[[bytes], None]) -> Request:
         packed = pack_transaction([], [read for _, read in self.reads])
-        args = [TRANSACTION.name.encode(), packed, *self._keys()]
+        args = [TRANSACTION.name.encode(), packed, *self._keys]
         return Request(TRANSACTION, args, self.level, self.level, self.resp, NO_LANES, ReplyTo(then))
 
     def _answer(self, reply: bytes) -> None:
