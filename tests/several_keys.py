@@ -1,6 +1,7 @@
 """Simulated clusters and clients for the tests of commands on keys of several shards."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Iterator, Sequence
+from functools import partial
 from itertools import cycle
 from typing import Any
 
@@ -47,3 +48,28 @@ def repeat(
 
     send()
     return replies
+
+
+def read_beside_writer(
+    cluster: SimCluster,
+    node: str,
+    written: list[Any],
+    request: Callable[[int], Command],
+    pauses_ms: Iterator[int],
+) -> list[int]:
+    """Let a client read `KEYS` for ever, while another sets them all to 1, 2 and so on, with these replies.
+
+    No read may be torn, or miss a write. `request` gets the number of the read. The list gets the values."""
+    client, values = cluster.connect(node), list[int]()
+
+    def send() -> None:
+        client.send(request(len(values)), then=partial(replied, len(written)))
+
+    def replied(acknowledged: int, replies: list[Any]) -> None:
+        (value,) = set(replies[0][: len(KEYS)])
+        values.append(int(value or 0))
+        assert values[-1] >= acknowledged
+        cluster.after(next(pauses_ms) / 1000, send)
+
+    send()
+    return values

@@ -1,12 +1,13 @@
 """At the quorum levels, commands on keys of several shards are atomic, and reads need no locks for that."""
 
 from collections.abc import Callable
+from itertools import cycle
 from typing import Any
 
 import pytest
 
-from tests.several_keys import CLUSTERS, KEYS, MGET, SIX, mset, repeat, started
-from trio_dynomite.testing.sim_client import Command, SimClient
+from tests.several_keys import CLUSTERS, KEYS, MGET, SIX, mset, read_beside_writer, repeat, started
+from trio_dynomite.testing.sim_client import Command
 from trio_dynomite.testing.sim_cluster import SimCluster
 
 EVERYWHERE = "DC_EACH_SAFE_QUORUM"
@@ -96,24 +97,13 @@ def test_pipeline_keeps_its_order_in_a_numbered_database(node: str) -> None:
 
 @pytest.mark.parametrize("node", ["a2", "p1"])
 def test_readers_of_the_same_hot_keys_share_transactions_and_miss_no_write(node: str) -> None:
-    cluster, count = started(nodes=SIX), 0
+    cluster, pauses_ms = started(nodes=SIX), cycle(range(7))
     written = repeat(cluster, cluster.connect("b1"), [[mset(value)] for value in range(1, 999)], 0)
+    readers = [read_beside_writer(cluster, node, written, lambda _: MGET, pauses_ms) for _ in range(40)]
 
-    def read(client: SimClient) -> None:
-        acknowledged = len(written)
-
-        def replied(replies: list[Any]) -> None:
-            nonlocal count
-            (value,), count = set(replies[0]), count + 1
-            assert int(value or 0) >= acknowledged
-            cluster.after(count % 7 / 1000, lambda: read(client))
-
-        client.send(MGET, then=replied)
-
-    for _ in range(40):
-        read(cluster.connect(node))
     cluster.wait(1)
 
+    count = sum(map(len, readers))
     assert count > 200
     assert cluster.total("spanning_requests") - len(written) < count / 4
 

@@ -90,10 +90,6 @@ def test_each_of_several_problems_of_one_kind_can_be_expected():
     check("kill a1 b1; wait 3; expect-problem c1 node_down a1; expect-problem c1 node_down b1; end")
 
 
-def operators_steps(outcome):
-    return [line.split()[2] for line in outcome.stage.cluster.log if " OPERATOR " in line]
-
-
 ONLY_C1_HAS_A_WRITE = "stop b1; wait 1.5; write a1 counter; write a1; wait 0.5; stop a1 c1; wipe a1 b1"
 ALL_HAVE_A_WRITE = "write a1; wait 0.5; stop"
 
@@ -118,7 +114,7 @@ def test_disks_that_are_not_mounted_keep_their_writes():
     outcome = check(f"{ALL_HAVE_A_WRITE}; unmount; start; wait 5", has_limits=True)
 
     assert keeps_counters(f"{ALL_HAVE_A_WRITE}; unmount; start")
-    assert not operators_steps(outcome)
+    assert not outcome.operators_steps
 
 
 def test_backups_that_are_restored_in_place_of_all_volumes_give_these_up():
@@ -160,21 +156,21 @@ def test_accepted_loss_excuses_only_what_no_running_node_has():
 
 
 def test_story_goes_on_with_the_operators_command_if_most_replicas_have_lost_their_disks():
-    assert operators_steps(check(ONLY_C1_HAS_A_WRITE, has_limits=True, has_defaults=True)) == ["accept-loss"]
+    assert check(ONLY_C1_HAS_A_WRITE, has_limits=True, has_defaults=True).operators_steps == ["accept-loss"]
 
 
 @pytest.mark.parametrize("volume", ["", "unmount b1;"], ids=["mounted", "not mounted"])
 def test_deleted_node_is_lost_wherever_its_volume_is(volume):
     steps = f"backup old; stop a1; restore old a1; wait 1.5; write b1; kill b1; {volume} edit a1 c1"
 
-    assert operators_steps(check(steps, has_limits=True, has_defaults=True)) == ["accept-loss"]
+    assert check(steps, has_limits=True, has_defaults=True).operators_steps == ["accept-loss"]
 
 
 @pytest.mark.parametrize(("move", "needed"), [("", []), ("move a1 a1x;", ["set"])], ids=["stayed", "moved"])
 def test_operator_corrects_the_seeds_of_a_restored_node_only_if_they_name_no_former_member(move, needed):
     steps = f"stop; {move} start; wait 4; remove a1; settle; backup old; kill a2; restore old"
 
-    assert operators_steps(check(steps, nodes="a1 a2", seeds="a1 a2", has_limits=True)) == needed
+    assert check(steps, nodes="a1 a2", seeds="a1 a2", has_limits=True).operators_steps == needed
 
 
 def test_operator_also_empties_a_new_node_that_has_joined_a_cluster_that_was_given_up():
@@ -192,7 +188,7 @@ def test_operator_also_empties_a_new_node_that_has_joined_a_cluster_that_was_giv
     ids=["one disk", "one disk of each shard"],
 )
 def test_smaller_loss_heals_by_itself(steps, setup):
-    assert not operators_steps(check(steps, has_limits=True, **setup))
+    assert not check(steps, has_limits=True, **setup).operators_steps
 
 
 def test_pairs_must_stay_whole_after_a_change_of_the_ring_and_the_loss_of_a_disk():

@@ -253,10 +253,10 @@ def test_a_cache_that_has_served_before_its_seed_joins_it_with_its_keys() -> Non
 
 
 def test_a_power_failure_just_after_the_creation_needs_no_operator() -> None:
-    """This storage syncs once a second, so the failure may take writes. With this seed, it comes earlier."""
+    """This storage syncs once a second. With this seed, the power fails within the first."""
     story = check("unplug; start; settle", storage="rocksdb", has_limits=True, seed=1)
 
-    assert not [line for line in story.stage.cluster.log if " OPERATOR " in line]
+    assert not story.operators_steps
 
 
 @pytest.mark.parametrize("seed", [4, 8])

@@ -1,12 +1,13 @@
 """Reads of keys on several shards that transactions write again and again."""
 
+from itertools import cycle
 from random import Random
 from typing import Any
 
 import pytest
 
-from tests.several_keys import KEYS, MGET, SIX, mset, repeat, started
-from trio_dynomite.testing.sim_client import Command, SimClient
+from tests.several_keys import KEYS, MGET, SIX, mset, read_beside_writer, repeat, started
+from trio_dynomite.testing.sim_client import Command
 from trio_dynomite.testing.sim_cluster import SimCluster
 
 pytestmark = pytest.mark.usefixtures("all_slots")  # with few slots, these reads would count as large
@@ -18,25 +19,14 @@ def read_with_own_key(cluster: SimCluster, node: str, number: int) -> list[Any]:
 
 @pytest.mark.parametrize("node", ["a2", "p1"])
 def test_reader_recalls_no_keys_from_a_busy_writer_and_misses_no_write(node: str) -> None:
-    cluster, reads = started(nodes=SIX), 0
+    cluster = started(nodes=SIX)
     written = repeat(cluster, cluster.connect("b1"), [[mset(value)] for value in range(1, 999)], 0.002)
     cluster.wait(0.05)
 
-    def read(client: SimClient) -> None:
-        acknowledged = len(written)
-
-        def replied(replies: list[Any]) -> None:
-            nonlocal reads
-            (value,), reads = set(replies[0][:-1]), reads + 1
-            assert int(value) >= acknowledged
-            cluster.after(0.002, lambda: read(client))
-
-        client.send([*MGET, f"own{reads}"], then=replied)
-
-    read(cluster.connect(node))
+    reads = read_beside_writer(cluster, node, written, lambda number: [*MGET, f"own{number}"], cycle([2]))
     cluster.wait(0.5)
 
-    assert reads > 10
+    assert len(reads) > 10
     assert cluster.total("loan_waits") == 0
 
 

@@ -37,6 +37,11 @@ class Outcome:
         """Whether no more steps can follow."""
         return self.failure is not None or self.played[-1:] == ["end"]
 
+    @property
+    def operators_steps(self) -> list[str]:
+        """The first word of each step that the story's operator has added, since the cluster waited."""
+        return [line.split()[2] for line in self.stage.cluster.log if " OPERATOR " in line]
+
     def proofread(self, steps: Sequence[str]) -> None:
         """Raise ImpossibleStepError if these further steps have a mistake."""
         stage = self.stage
