@@ -104,3 +104,7 @@ def reason_of(error: Exception) -> str:
 def is_half_done(error: Exception) -> bool:
     """Whether an exception has interrupted a change of records, so that its turn must not be stored."""
     return isinstance(error, UnreadableError) and error.is_body_changed
+
+
+class TooLargeError(Exception):
+    """Some reads have more bytes of replies than are made in one step."""

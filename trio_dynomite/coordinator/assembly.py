@@ -254,6 +254,7 @@ def _add_peers(coordinator: Coordinator, unconfirmed: UnconfirmedWrites | None) 
         coordinator.roster,
         turn,
         coordinator.counters,
+        coordinator.load,
         coordinator.node.name,
         coordinator.update_time,
     )

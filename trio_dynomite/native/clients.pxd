@@ -59,6 +59,8 @@ cdef class Division:
     cdef int kinds  # those of the writes that wait (`CommandSpec.write_kind`)
     cdef bytes failure  # the error of the cluster with which one of them has ended
     cdef int missing  # the number of parts that wait
+    cdef bytes reads  # its requests as they came, if they are several and all only read; else None
+    cdef bint is_void  # its replies are dropped, and Python takes those requests
     cdef int find(self, PyObject* replica_set, int need) noexcept
     cdef int part(self, PyObject* replica_set, int need) except -2
     cdef int write(self, Client client, failure_of, list errors) except -1

@@ -38,6 +38,7 @@ from trio_dynomite.native.tallies cimport Tallies
 from trio_dynomite.commands.long_replies import LongReply
 from trio_dynomite.commands.spec import MESSAGE
 from trio_dynomite.data.containers import is_on_disk
+from trio_dynomite.errors import TooLargeError
 
 cdef enum:  # beside `clients.Wait`
     DECLINED = -4  # Python takes the request
@@ -49,6 +50,7 @@ cdef enum:
     DC_QUORUM = 1
     UNKNOWN_BYTES = 1 << 12  # the size that is assumed for a reply that is not made yet
     WAITS_MAX = 4  # of one read's requests for their pushes
+    UNLIMITED_MAX = 32  # as in `postponed.py`: for a division with a write, which cannot run again
     AHEAD = 64  # requests whose records are fetched together
     PUSHED_BYTES = 1 << 16  # more unsent messages are left to Python, which limits them
     GROUP_BYTES = 4 * LONG_BYTES  # with more replies, the reads of a group go on one by one, within their limits
@@ -222,6 +224,9 @@ cdef class Core:
         cdef size_t wanted = 0
         cdef const uint8_t* fetched = data + size  # the records of the requests up to here were asked for
         cdef list missing
+        cdef const uint8_t* divided = data  # where the requests of the division begin
+        cdef int unlimited = 0  # those of them whose replies are not made yet, and may be large
+        cdef bint writes, has_write = False
         if self.keyspace.table.source is not None:
             # A turn can wait for a disk, but not for a server, whose key may be locked again by now.
             fetched = data + <int>(client.has_fetched and self.runner.cache is None)
@@ -260,6 +265,12 @@ cdef class Core:
             may_block = replica_set is None and asked is not None and asked.find_keys != NULL
             if may_block and self.runner.cache is None:
                 replica_set = self.placer.place_pop(client, &request)
+            writes = is_transaction or (asked is not None and asked.writes)
+            if client.division is None:
+                divided, unlimited, has_write = at, 0, False
+            elif unlimited >= UNLIMITED_MAX and (has_write or writes):
+                need = LATER
+                break
             if self.is_congested and replica_set is not None and self._waits_to_write(client, replica_set, &request):
                 break
             missing = None if replica_set is None or at < fetched else self._missing(&request, None)
@@ -313,6 +324,9 @@ cdef class Core:
                 break
             elif client.remember is not None and not asked.writes:
                 _remember(client, &request)
+            has_write |= writes
+            if need < 0 or need == SPLIT:
+                unlimited += not writes or is_transaction or <bint>asked.spec.returns_values
             at = request.end
             if is_alone:
                 if asked.form == EXEC:
@@ -331,6 +345,8 @@ cdef class Core:
             self.answered.append(client)
         if client.division is not None:
             client.division.kinds |= self.unanswered
+            if unlimited > 1 and not has_write:
+                client.division.reads = divided[:at - divided]
             if not client.division.missing:
                 self._complete(client)
         if need != LATER:
@@ -751,7 +767,7 @@ cdef class Core:
         """Execute reads that are compared with other replicas: those of a bundle, or else of a peer's group.
 
         Return their replies, and the keys and the joint digest of each client's records. Return None if the
-        reads must go on one by one."""
+        reads must go on one by one, or raise TooLargeError if their replies are the reason."""
         cdef PackedList replies = PackedList(), asked
         cdef Packed data = Packed(requests.buffer.data, requests.buffer.data + requests.buffer.size)
         cdef Request request
@@ -768,10 +784,12 @@ cdef class Core:
                         break
                     if not _place_next(self, &data, &request, replica_set):
                         return None
-                    if (<Command>request.command).writes or replies.buffer.size > GROUP_BYTES + number * LONG_BYTES:
+                    if (<Command>request.command).writes:
                         return None
+                    if replies.buffer.size > GROUP_BYTES + number * LONG_BYTES:
+                        raise TooLargeError
                     if not self._read(replica_set, &request, resp, None if bundle is None else bundle.clients[number]):
-                        return None
+                        raise TooLargeError
                     pack_bytes(&replies.buffer, self.reply.data, self.reply.size)
                     replies.count += 1
                     _add_keys(asked, &request)
@@ -838,6 +856,14 @@ cdef class Core:
             client.division.lists[part] = kept
             self._one_less(client)
 
+    def leave_to_python(self, Client client not None) -> bool:
+        """Drop the replies that a client waits for, and have Python run those requests when all parts have ended.
+        Return False if they are not several reads."""
+        if client.division is None or client.division.reads is None:
+            return False
+        client.division.is_void = True
+        return True
+
     cdef int _one_less(self, Client client) except -1:
         cdef Division division = client.division
         if division is None:
@@ -847,7 +873,11 @@ cdef class Core:
 
     cdef int _complete(self, Client client) except -1:
         """Write the replies of a client when all parts have them."""
-        if not client.is_closed:
+        if client.division.is_void and not client.is_closed:
+            client.rest = client.division.reads + client.take_start() + (client.rest or b"")
+            client.is_declined, client.has_fetched = True, False
+            self.resumed.append(client)
+        elif not client.is_closed:
             if not client.out.size:
                 self.answered.append(client)
             client.division.write(client, self.failure_of, self.tallies.errors)
@@ -883,9 +913,11 @@ cdef class Core:
     def run_group(
         self, ReplicaSet replica_set not None, PackedList requests not None, PackedList replies not None, int resp,
         int need
-    ) -> None:
+    ) -> bool:
         """Execute a peer's requests on this replica set, up to the first that Python must execute, and append their
-        replies. `need` is the number of acknowledgements for a write; -1 if the group may only read."""
+        replies. `need` is the number of acknowledgements for a write; -1 if the group may only read.
+
+        Return whether it has stopped because of the size of replies."""
         cdef Packed data = Packed(requests.buffer.data, requests.buffer.data + requests.buffer.size)
         cdef Request request
         cdef Py_ssize_t first
@@ -894,18 +926,20 @@ cdef class Core:
         cdef uint64_t digest = 0
         self.enter()
         try:
-            while replies.count < requests.count and replies.buffer.size <= GROUP_BYTES:
+            while replies.count < requests.count:
+                if replies.buffer.size > GROUP_BYTES:
+                    return True
                 if _is_digest(data.at, data.end):
                     replies.append(b":%d\r\n" % digest)
-                    return
+                    break
                 if not _place_next(self, &data, &request, replica_set):
-                    return
+                    break
                 writes = (<Command>request.command).writes
                 if writes and (need < 0 or not self.runner.make_room(&request)):
-                    return
+                    break
                 first = replica_set.batch_size() if writes and need else 0
                 if not _run_short(self.runner, replica_set, &request, emptied(&self.reply), resp):
-                    return
+                    return True
                 pack_bytes(&replies.buffer, self.reply.data, self.reply.size)
                 replies.count += 1
                 if has_digest:
@@ -920,6 +954,7 @@ cdef class Core:
                     self._keep_time(self.tallies.now_ns())
         finally:
             self.leave()
+        return False
 
 
 cdef inline bint _is_ping(Client client, Command asked, Request* request) noexcept:

@@ -589,7 +589,9 @@ class GroupEntry(Fields):
     """The requests of a lane belong to one client and must stay in order; 0: no lane."""
     again: int
     """How often requests of the lane came back without having run. After a refusal, the receiver also
-    refuses all later requests of the lane until this number has grown."""
+    refuses all later requests of the lane until this number has grown.
+
+    Without a lane, 1 lets the receiver answer reads with TOO_MUCH instead of running them."""
     may_wait: bool
     """The request is held until it can run or go to the primary. Later requests of its lane wait, too."""
 

@@ -310,7 +310,7 @@ class Server:
     @property
     def due_s(self) -> float:
         """When a tick has something to do, as far as is known now; what has passed: at the next chance."""
-        due_s = min(self.coordinator.due_s, self.majority.due_s)
+        due_s = 0.0 if self.connections.full else min(self.coordinator.due_s, self.majority.due_s)
         if self._alarms:
             due_s = min(due_s, self._alarms[0][0])
         return min(due_s, self.pause.until_s) if self.pause.is_on else due_s
@@ -323,6 +323,7 @@ class Server:
         while self._alarms and self._alarms[0][0] <= now:
             heappop(self._alarms)[2]()
         self.pause.tick()
+        self.connections.tick()
         self.shares.look()
         self.tracking.tick()
         self.audience.tick(has_subscribers=self.pubsub.has_subscribers)

@@ -40,7 +40,7 @@ from trio_dynomite.server import (
     permission,
     transaction,
 )
-from trio_dynomite.server.connection.connection import QUEUE_MAX, TURN_BYTES, Connection, Place
+from trio_dynomite.server.connection.connection import TURN_BYTES, Connection, Place
 from trio_dynomite.server.deferred import intercept, reply_of
 from trio_dynomite.server.lua import for_nodes
 from trio_dynomite.server.modes import GATED, MONITORED, MULTI, PAUSED, QUIET, SUBSCRIBED, TRACKING
@@ -303,7 +303,7 @@ class Session:
         is_special, least = self._is_special, b"" if state.database else MARK  # lower keys keep their name
         counts: dict[str, int] = {}
         last: CommandSpec | None = None
-        since = size_out = number = 0
+        since, size_out, number, waiting_bytes = 0, 0, 0, coordinator.load.waiting_bytes
         rest: list[list[bytes]] = []
         for number, args in enumerate(commands):
             spec = spec_of(args[0])
@@ -337,7 +337,7 @@ class Session:
                 if last is not None and last.write:
                     unanswered.add(last.write_kind, replica_set)
                     self._follow_write(last.write_kind, None)
-                if connection.stalled is not None or len(queue) > QUEUE_MAX or coordinator.load.is_high:
+                if connection.must_stop(waiting_bytes):
                     connection.put_off(len(commands) - number - 1)
                     break
                 continue
@@ -370,8 +370,10 @@ class Session:
         return self.run(args)
 
     def _note_long_reply(self, reply: bytes, quick: CommandSpec | None) -> None:
-        """Look for an error of the cluster in an immediate reply. `quick`: its command, if that is quick."""
+        """Count an immediate reply, and look for an error of the cluster. `quick`: its command, if quick."""
         connection = self.connection
+        if connection.queue:
+            connection.postponed.hold(reply)
         if reply[0] != _ERROR:
             return
         self.server.statistics.tallies.answered(reply)
@@ -433,7 +435,7 @@ class Session:
             counts = Counter([spec.name for spec in specs])
             connection.queue[-1].requests, connection.queue[-1].specs = len(specs), specs
             self.server.statistics.tallies.ran_together(counts, perf_counter() - started)
-        if specs and (len(connection.queue) > QUEUE_MAX or self.server.coordinator.load.is_high):
+        if specs and connection.must_pause:
             connection.put_off(len(commands) - len(specs))
             return len(commands)
         return len(specs)

@@ -211,7 +211,8 @@ class TestTooMuch:
         assert found == one * 20
         assert not stage.pipe.is_held
 
-    def test_nothing_more_is_run_while_the_client_does_not_read(self, stage: Stage) -> None:
+    @pytest.mark.parametrize("is_told", [True, False])
+    def test_nothing_more_is_run_while_the_client_does_not_read(self, stage: Stage, is_told: bool) -> None:
         key = stage.key_led_by("n1")
         stage.say(("SET", key, "v" * 300_000))
         stage.pipe.unsent = stage.subject.server.settings.limits.client_output + 1
@@ -220,7 +221,7 @@ class TestTooMuch:
             assert stage.turn() == b""
         assert stage.pipe.is_held
         stage.pipe.unsent = 0
-        stage.connection.drained()
+        (stage.connection.drained if is_told else stage.subject.server.connections.tick)()
         for _ in range(20):
             first += stage.turn()
 

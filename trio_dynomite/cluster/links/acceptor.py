@@ -71,7 +71,7 @@ class Acceptor:
     """Requests that may have written, and whose answers come in a later turn."""
     _results: list[Result] = field(factory=list)
     _answers: list[AnswerEntry] = field(factory=list)
-    _result_bytes: int = 0
+    unsent: int = field(default=0, init=False)
     """Bytes of both, plus the output that was unsent when the last requests arrived."""
 
     def write(self, message: Message) -> None:
@@ -85,7 +85,7 @@ class Acceptor:
 
     def count_unsent(self) -> None:
         """Let the unsent output count for `is_full`, since more requests have come."""
-        self._result_bytes += self.pipe.unsent
+        self.unsent += self.pipe.unsent
 
     def send_busy(self) -> None:
         """Tell the peer during long work that this node is alive."""
@@ -95,7 +95,7 @@ class Acceptor:
     @property
     def is_full(self) -> bool:
         """Whether too many replies are unsent to serve more requests."""
-        return self._result_bytes > self.settings.peer_output_max
+        return self.unsent > self.settings.peer_output_max
 
     def unless_outdated(self, reply: Any) -> Any:
         """Return an answer, but None for NOREPLICAS if the peer may know better who is up."""
@@ -106,14 +106,14 @@ class Acceptor:
         """Queue the reply to a command."""
         if not self.is_closed:
             self._results.append(Result(number, reply, clock))
-            self._result_bytes += len(reply) if reply.__class__ is bytes else 0
+            self.unsent += len(reply) if reply.__class__ is bytes else 0
             self.unflushed.append(self)
 
     def answer(self, number: int, replies: Sequence[bytes] | None, clock: int) -> None:
         """Queue the replies to a group of requests; None: they were not executed here."""
         if not self.is_closed:
             self._answers.append(AnswerEntry(number, clock, replies))
-            self._result_bytes += 0 if replies is None else size_of(replies)
+            self.unsent += 0 if replies is None else size_of(replies)
             self.unflushed.append(self)
 
     def flush(self) -> None:
@@ -123,12 +123,12 @@ class Acceptor:
         if self._answers:
             self.pipe.write(framed(Answers(self._answers)))
             self._answers = []
-            self._result_bytes = 0
+            self.unsent = 0
         self.acknowledge()
         if self._results:
             self.pipe.write(Results(self._results).encoded())
             self._results = []
-            self._result_bytes = 0
+            self.unsent = 0
 
     def withhold(self) -> None:
         """Close the connection if it has replies to send, now or later: writes could not be stored."""

@@ -75,6 +75,8 @@ RequestOptions = tuple[Level, Level, int]
 LanePlace = tuple[int, int, bool]
 """The fields `lane`, `again` and `may_wait` of a group."""
 NO_LANE: LanePlace = (0, 0, False)
+AHEAD: LanePlace = (0, 1, False)
+"""That of reads which the peer may return if their replies would be too many bytes."""
 
 
 class Asked(Struct):

@@ -2,7 +2,9 @@
 
 If another node serves them, they go there as one group. Reads at a quorum level compare one digest for each
 client. The core gives each client its replies. If a bundle comes back undone, or its connection ends, each
-client's requests go on like any others. The core also runs the groups that peers send. See `native/core.pyx`.
+client's requests go on like any others. If its replies are too large, Python takes each client's reads anew,
+and lets them wait for room (`requests/postponed.py`). The core also runs the groups that peers send. See
+`native/core.pyx`.
 
 A client's next write waits for its quorum reads, since they may run again. The primary of a cluster with one
 datacenter avoids this wait while all replicas are up and in sync: such a read is confirmed with the writes
@@ -17,12 +19,12 @@ from typing import TYPE_CHECKING, Any
 from attrs import define
 from msgspec import Struct
 
-from trio_dynomite.cluster.links.link import RequestOptions
+from trio_dynomite.cluster.links.link import AHEAD, NO_LANE, RequestOptions
 from trio_dynomite.coordinator.forwarding.compared import Compared, Portion
-from trio_dynomite.coordinator.forwarding.group import REFUSED, Failure, Group
+from trio_dynomite.coordinator.forwarding.group import REFUSED, TOO_LARGE, Failure, Group
 from trio_dynomite.coordinator.forwarding.joint_reads import JointReads
 from trio_dynomite.coordinator.forwarding.parts import Replies, Whole, spec_of
-from trio_dynomite.coordinator.requests.internal_commands import PROBE
+from trio_dynomite.coordinator.requests.internal_commands import PROBE, TOO_MUCH
 from trio_dynomite.coordinator.requests.request import Request
 from trio_dynomite.coordinator.requests.request_id import RequestId
 from trio_dynomite.model import Level
@@ -99,11 +101,15 @@ class Bundles:
             return 0.0
         group = Group(groups, replica_set, peer, replied, failed, requests.size, len(requests))
         until_ms = bundle.until_ms if writes else inf
-        return groups.send_many(group, bundle.options, requests, until_ms, writes=writes)
+        place = NO_LANE if writes or len(requests) == 1 else AHEAD
+        return groups.send_many(group, bundle.options, requests, until_ms, place, writes=writes)
 
     def _take_apart(self, bundle: Bundle, failure: Failure, deadline_s: float) -> None:
         first = 0
         for client, part, requests in bundle.each():
+            if failure is TOO_LARGE and self.core.leave_to_python(client):
+                self.core.have(client, part, [])
+                continue
             caller = client.session.connection
             lanes = caller.lanes
             lane, order = lanes.of(bundle.replica_set), lanes.count + 1
@@ -152,22 +158,36 @@ class Bundles:
             self.confirm(replica_set, options, keys, ran, request_id)
 
     def serve_reads(
-        self, replica_set: ReplicaSet, options: RequestOptions, requests: PackedList, group: Whole
+        self,
+        replica_set: ReplicaSet,
+        options: RequestOptions,
+        requests: PackedList,
+        group: Whole,
+        *,
+        may_return: bool,
     ) -> bool:
-        """Answer a peer's group of reads. False: they must come one by one."""
+        """Answer a peer's group of reads. False: they must come one by one.
+
+        `may_return`: it gets TOO_MUCH if that is because of their size."""
         assert replica_set.native is not None
         level = options[0]
         is_leased = level is _QUORUM and self.quorums.leased.may_answer(replica_set)
+        is_too_large = False
         if level and not is_leased and replica_set.compared_again(level):
             reads = Compared(self.forwarder, self.core, replica_set, options, requests, group=group)
-            return self.forwarder.load.has_room and reads.ask()
-        replies = type(requests)()
-        if replica_set.read_shortfall[level] is None:
-            self.core.run_group(replica_set.native, requests, replies, options[2], _ONLY_READS)
-        if len(replies) < len(requests):
-            return False
-        group.have(0, replies)
-        return True
+            if self.forwarder.load.has_room and reads.ask():
+                return True
+            is_too_large = reads.is_too_large
+        elif replica_set.read_shortfall[level] is None:
+            replies = type(requests)()
+            is_too_large = self.core.run_group(replica_set.native, requests, replies, options[2], _ONLY_READS)
+            if len(replies) == len(requests):
+                group.have(0, replies)
+                return True
+        if may_return and is_too_large:
+            group.have(0, [TOO_MUCH])
+            return True
+        return False
 
 
 class Ran(Struct, eq=False):

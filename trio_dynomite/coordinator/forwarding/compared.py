@@ -8,7 +8,7 @@ from msgspec import Struct
 
 from trio_dynomite.cluster.links.link import LATE, RequestOptions
 from trio_dynomite.coordinator.forwarding.parts import Replies, Whole, run_each
-from trio_dynomite.errors import UnreadableError
+from trio_dynomite.errors import TooLargeError, UnreadableError
 from trio_dynomite.protocol.replies import error
 
 if TYPE_CHECKING:
@@ -35,10 +35,14 @@ class Compared(Struct, eq=False):
     replies: Any = None
     digests: Any = None
     """Those of the records that the replies were made from, one for each client."""
+    size: int = 0
+    """Its bytes in the load."""
     missing: int = 0
     """Replicas that have not answered."""
     unconfirmed: frozenset[int] = frozenset()
     """The places of clients whose keys differ on another replica, or whose comparison failed."""
+    is_too_large: bool = False
+    """Whether the reads must go one by one because of their replies."""
 
     def read(self) -> list[Any] | None:
         """Run the reads, and return the keys of each client. None: they must go one by one."""
@@ -49,6 +53,9 @@ class Compared(Struct, eq=False):
         try:
             read = self.core.read(replica_set.native, self.requests, resp, self.bundle)
         except UnreadableError:  # one by one, only the read that needs the damaged block fails
+            return None
+        except TooLargeError:
+            self.is_too_large = True
             return None
         if read is None:
             return None
@@ -62,7 +69,8 @@ class Compared(Struct, eq=False):
             return False
         if replica_set.batch.effects:
             replica_set.batch.is_urgent = True  # else what was just written would seem to differ
-        forwarder.load.begin(requests.size, len(requests))
+        self.size = requests.size + self.replies.size
+        forwarder.load.begin(self.size, len(requests))
         forwarder.deadlines.watch(self, forwarder.turn.mono_s)
         for peer in replica_set.compared_again(self.options[0]):
             if peer.link is not None:
@@ -96,7 +104,7 @@ class Compared(Struct, eq=False):
             self.group.have(0, [replies] * len(self.requests) if isinstance(replies, bytes) else replies)
 
     def _end(self) -> None:
-        self.forwarder.load.end(self.requests.size, len(self.requests))
+        self.forwarder.load.end(self.size, len(self.requests))
         self.forwarder.deadlines.forget(self)
         del self.bundle, self.requests, self.replies  # its deadline may keep this object for a while
 
@@ -118,7 +126,9 @@ class Compared(Struct, eq=False):
         repair."""
         start = 0
         for at, (whole, part, requests) in enumerate(self._each()):
-            if at in unconfirmed:
+            if self.is_too_large and isinstance(whole, Portion) and self.core.leave_to_python(whole.native):
+                whole.have(part, [])
+            elif at in unconfirmed:
                 run_each(self.forwarder.router, whole, part, self.options, requests).ready()
             else:
                 whole.have(part, self.replies[start : start + len(requests)])

@@ -13,12 +13,13 @@ from attrs import define, field
 
 from trio_dynomite.cluster.bootstrap.initial_sync import InitialSync
 from trio_dynomite.cluster.links.acceptor import Answer
-from trio_dynomite.cluster.links.link import NO_LANE, LanePlace
+from trio_dynomite.cluster.links.link import AHEAD, NO_LANE, LanePlace
 from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.cluster.replication.batch import is_undone, nothing_done
 from trio_dynomite.commands.spec import CommandSpec, Routing
 from trio_dynomite.coordinator.forwarding.group import (
     REFUSED,
+    TOO_LARGE,
     Failure,
     Group,
     NotRun,
@@ -31,7 +32,14 @@ from trio_dynomite.coordinator.forwarding.unserved import may_wait, refusal, why
 from trio_dynomite.coordinator.requests import primary_reads
 from trio_dynomite.coordinator.requests.internal_commands import for_primary, may_change, only_reads
 from trio_dynomite.coordinator.requests.lanes import NO_LANES, Lane, Lanes
-from trio_dynomite.coordinator.requests.request import Inner, Request, options_of, over_limit, run_late
+from trio_dynomite.coordinator.requests.request import (
+    NOBODY,
+    Inner,
+    Request,
+    options_of,
+    over_limit,
+    run_late,
+)
 from trio_dynomite.coordinator.requests.request_id import UNDONE
 from trio_dynomite.protocol.replies import error
 
@@ -42,6 +50,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.forwarding.parking import Parking
     from trio_dynomite.coordinator.limits.deadlines import Deadlines
     from trio_dynomite.coordinator.limits.load import Load
+    from trio_dynomite.coordinator.requests.postponed import Postponed
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.requests.router import Router
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
@@ -190,12 +199,15 @@ class Forward(Request):
         return not stays
 
     def _submit(self) -> bytes | None:
+        return self._submit_for(self)
+
+    def _submit_for(self, caller: Request) -> bytes | None:
         """Submit it like the first time, since its keys may have other replica sets now.
 
         A part of a split request keeps its replica set while that is valid."""
         if self.spec.routing is Routing.KEY or self.replica_set.is_retired:
-            return self.forwarder.router.submit(self.spec, self.args, self)
-        return self.forwarder.router.submit_to(self.replica_set, self.spec, self.args, self)
+            return self.forwarder.router.submit(self.spec, self.args, caller)
+        return self.forwarder.router.submit_to(self.replica_set, self.spec, self.args, caller)
 
     def keep_place(self) -> None:
         """Let the later requests of its lane wait while it is held."""
@@ -233,11 +245,18 @@ class Forward(Request):
         if not writes and self.replica_set.is_replica and not self.replica_set.serves:
             forwarder.on_read_elsewhere(self.spec, self.args)
         self.is_ordered, place = writes or lane.under_way > 0, NO_LANE
+        replied, failed = self._replied, self._failed
         if self.is_ordered:
             lane.is_held = lane.is_held or peer in self.tried
             place = forwarder.enter(lane, peer)
+        if self.spec.returns_values and (postponed := lane.client.postponed) is not None:
+            if self.is_ordered:
+                postponed.note_unlimited()
+            else:
+                place = AHEAD if postponed.note_sent() else NO_LANE
+                replied = failed = partial(self._read_ended, postponed)
         self.tried.append(peer)
-        self._group = group = Group(forwarder.groups, self.replica_set, peer, self._replied, self._failed)
+        self._group = group = Group(forwarder.groups, self.replica_set, peer, replied, failed)
         options = options_of(self)
         # A storage server runs the commands of modules, so their replies are not recorded.
         wants_request_id = writes and not self.spec.is_module and self.tried.count(peer) <= 2
@@ -250,6 +269,26 @@ class Forward(Request):
             writes=writes,
             wants_request_id=wants_request_id,
         )
+
+    def _read_ended(self, postponed: Postponed, outcome: list[bytes] | Failure) -> None:
+        """Take the outcome of a read that may be postponed."""
+        if self.is_waiting and (outcome is TOO_LARGE or postponed.has_earlier(self.order, self.replica_set)):
+            self._group = None
+            self.end()
+            postponed.add(self.order, self.replica_set, self._start_again)
+        elif isinstance(outcome, Failure):
+            self._failed(outcome)
+        else:
+            self._replied(outcome)
+        postponed.came_back()
+
+    def _start_again(self) -> None:
+        """Submit a postponed read as a new request, which has its own deadline."""
+        assert self.lane is not None
+        waiter, self.waiter = self.waiter, NOBODY  # its first deadline keeps this object for a while
+        again = Request(self.spec, self.args, *options_of(self), self.lane.client, waiter, order=self.order)
+        if (reply := self._submit_for(again)) is not None:
+            waiter.done(reply)
 
     def _replied(self, replies: list[bytes]) -> None:
         self._group = None

@@ -19,9 +19,10 @@ from attrs import define, evolve, field
 from msgspec import Struct
 
 from trio_dynomite.cluster.identity import Identity
-from trio_dynomite.cluster.links.link import LOST, NO_LANE, LanePlace, RequestOptions
+from trio_dynomite.cluster.links.link import AHEAD, LOST, NO_LANE, LanePlace, RequestOptions
 from trio_dynomite.cluster.links.packed import joined
 from trio_dynomite.cluster.replication.batch import is_undone, is_unknown, nothing_done
+from trio_dynomite.coordinator.requests.internal_commands import TOO_MUCH
 from trio_dynomite.coordinator.requests.request_id import UNDONE
 from trio_dynomite.coordinator.routing.joint_quorum import JointQuorum
 from trio_dynomite.model import Level
@@ -63,6 +64,7 @@ class Unknown(Failure):
 
 
 REFUSED = NotRun("the node could not serve it")
+TOO_LARGE = NotRun("the node had too many replies to send")
 _REQUEST_IDS, _QUORUM = int(Ability.REQUEST_IDS), Level.DC_QUORUM
 _NO_ANSWER = error("TIMEOUT no replica answered in time")
 
@@ -101,6 +103,7 @@ class Group(Struct, eq=False):
     """With `size`, its share of the load; 0 if its request is counted already."""
     is_over: bool = False
     writes: bool = True
+    is_ahead: bool = False
     late_s: float = inf
     """From then on, errors among its replies may be due to their deadline."""
     request_id: int = 0
@@ -120,6 +123,8 @@ class Group(Struct, eq=False):
             self.settle([b""] * len(self.requests))
         elif answer is LOST:
             self.end(Unknown(f"the connection to {self.peer.name} ended"))
+        elif self.is_ahead and answer[0] == TOO_MUCH:
+            self.end(TOO_LARGE)
         elif self.request_id and has_open_replies(joined(answer)):
             self.settle([b"" if is_unknown(reply) else reply for reply in answer], clock)
         elif (now_s := self.sender.turn.mono_s) > self.late_s and self.sender.deadlines.was_paused(now_s):
@@ -225,6 +230,7 @@ class GroupSender:
             self._give_request_id(group, options[1], [args])
         if not writes:  # a single write comes back by itself, and keeps its place in its lane
             group.writes, group.late_s = False, (self.turn.mono_s + until_s) / 2
+            group.is_ahead = place is AHEAD
         peer.link.serve(
             options, [args], place, group.answered, until_s, writes=writes, request_id=group.request_id
         )
@@ -255,7 +261,7 @@ class GroupSender:
             self._give_request_id(group, options[1], requests)
             if group.request_id and options[1] is _QUORUM and place is NO_LANE and group.replica_set.serves:
                 self.answerable[group.request_id] = group
-        group.writes, group.late_s = writes, (now_s + until_s) / 2
+        group.writes, group.is_ahead, group.late_s = writes, place is AHEAD, (now_s + until_s) / 2
         link.serve(
             options, requests, place, group.answered, until_s, writes=writes, request_id=group.request_id
         )

@@ -177,6 +177,8 @@ def divide(forwarder: Forwarder, client: Client, commands: Sequence[list[bytes]]
             unanswered.add(spec.write_kind, replica_set)
         pipeline.order.append(part.at)
         done.append(spec)
+        if spec.returns_values and _fills(lanes):
+            break
     for part in parts.values():
         if type(part) is Away:
             part.send()
@@ -186,6 +188,14 @@ def divide(forwarder: Forwarder, client: Client, commands: Sequence[list[bytes]]
         lanes.count += len(done)
         pipeline.ready()
     return done
+
+
+def _fills(lanes: Lanes) -> bool:
+    """Count a request whose reply may be large. Return whether the next ones must wait."""
+    if lanes.postponed is None:
+        return False
+    lanes.postponed.note_unlimited()
+    return lanes.postponed.is_full
 
 
 def _may_go(replica_set: ReplicaSet, lanes: Lanes) -> bool:

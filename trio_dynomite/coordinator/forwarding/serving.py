@@ -19,7 +19,7 @@ from trio_dynomite.coordinator.forwarding.parts import (
     spec_of,
     undone,
 )
-from trio_dynomite.coordinator.requests.internal_commands import INTERNAL, uses_of
+from trio_dynomite.coordinator.requests.internal_commands import INTERNAL, TOO_MUCH, uses_of
 from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.coordinator.requests.request import NOBODY, Request
 from trio_dynomite.coordinator.requests.request_id import RequestId
@@ -32,6 +32,7 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.links.link import RequestOptions
     from trio_dynomite.cluster.roster import Roster
     from trio_dynomite.coordinator.counters import Counters
+    from trio_dynomite.coordinator.limits.load import Load
     from trio_dynomite.coordinator.requests.router import Router
     from trio_dynomite.data.uses import Uses
     from trio_dynomite.native.packed import PackedList
@@ -45,6 +46,8 @@ _JUST_MS = 250
 """A request that is later than this was already reported as late by its sender, or our clock has leapt."""
 _OVERTAKEN_S = 0.1
 """How long after a peer has reported its ring requests may arrive that it routed by the one before."""
+_AHEAD_BYTES = 16 << 20
+"""With more replies to send to a peer, its reads that are sent ahead go back (`requests/postponed.py`)."""
 _OVERLOADED = error(
     "OVERLOADED more replies wait for the node that you are connected to than it takes (limits.peer_output);"
     " nothing was done, try again"
@@ -62,6 +65,11 @@ class Served(Answer, eq=False):
     lanes: Lanes | None = None
     """Where its requests wait, if one of them or an earlier one of its lane does."""
     request_id: RequestId | None = None
+
+    @property
+    def is_ahead(self) -> bool:
+        """Whether it has reads that may go back with TOO_MUCH."""
+        return bool(self.again and not self.lane)
 
     def done(self, reply: Any) -> None:
         """Answer the group's only request. None: nothing was done, because this node cannot serve it."""
@@ -94,6 +102,7 @@ class Serving:
     roster: Roster
     turn: Turn
     counters: Counters
+    load: Load
     name: str
     """This node's."""
     update_time: Callable[[], None]
@@ -121,6 +130,7 @@ class Serving:
         self.update_time()
         acceptor.count_unsent()
         refused, revoked, turn = acceptor.refused, self.roster.revoked, self.turn
+        waiting_bytes = self.load.waiting_bytes  # it grows by the replies that wait for a comparison
         for group in groups.entries:
             lane, request_id, late_ms = group.lane, group.request_id, turn.steady_ms - group.until_ms
             answer = Served(acceptor, group.number, 0, lane, group.again, turn.mono_s - late_ms / 1000)
@@ -135,6 +145,8 @@ class Serving:
                 or self._is_untimely(acceptor.peer, group)
             ):
                 answer.refuse()
+            elif answer.is_ahead and acceptor.unsent + self.load.waiting_bytes - waiting_bytes > _AHEAD_BYTES:
+                answer.have(0, [TOO_MUCH])
             else:
                 if request_id:
                     answer.request_id = RequestId(request_id, acceptor, revoked)
@@ -168,7 +180,10 @@ class Serving:
             return False
         if not writes:  # after a difference, Python would ask the other datacenters once more
             is_near = options[0] is not _EACH or len(requests) > 1
-            return is_near and bundles.serve_reads(replica_set, options, requests, answer)
+            may_return = answer.is_ahead and len(requests) > 1
+            return is_near and bundles.serve_reads(
+                replica_set, options, requests, answer, may_return=may_return
+            )
         need, before, replies = replica_set.acks[options[1]], answer.acceptor.clock.last, type(requests)()
         if replica_set.is_ready and need >= 0:
             bundles.core.run_group(replica_set.native, requests, replies, options[2], need)

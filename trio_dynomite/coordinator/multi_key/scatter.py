@@ -78,13 +78,14 @@ class Scatter:
             self.waiter.done(self.joined())  # type: ignore[arg-type]  # None: to another node
 
     def joined(self) -> bytes | None:
-        """Join the replies. None: nothing was done, so the command may go elsewhere."""
-        replies = [part.reply for part in self.parts if part.reply is not None]
-        if len(replies) < len(self.parts):
+        """Join the replies, once. None: nothing was done, so the command may go elsewhere."""
+        parts, self.parts = self.parts, []  # they point back here, and would keep their replies
+        replies = [part.reply for part in parts if part.reply is not None]
+        if len(replies) < len(parts):
             if not self.spec.write or not replies:
                 return None
             replies.append(nothing_done("the ring has changed meanwhile"))
-        return _joined(self.spec, [part.keys_at for part in self.parts], replies)
+        return _joined(self.spec, [part.keys_at for part in parts], replies)
 
 
 def _joined(spec: CommandSpec, places: Iterable[list[int]], replies: list[bytes]) -> bytes:
@@ -139,6 +140,8 @@ def submit(router: Router, spec: CommandSpec, args: list[bytes], caller: Caller)
             part.done(reply)
     if not scatter.missing and (joined := scatter.joined()) is not None:
         return joined
+    if not spec.write and caller.lanes is not None and caller.lanes.postponed is not None:
+        caller.lanes.postponed.note_unlimited()  # it keeps the replies of some parts while others wait
     scatter.waiter = caller.wait()
     if not scatter.missing:
         scatter.waiter.done(None)  # type: ignore[arg-type]  # it is another node

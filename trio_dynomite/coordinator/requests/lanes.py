@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.links.link import Link
     from trio_dynomite.cluster.liveness.peer import Peer
     from trio_dynomite.commands.spec import CommandSpec
+    from trio_dynomite.coordinator.requests.postponed import Postponed
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
 
@@ -167,7 +168,17 @@ class Lane:
 class Lanes(dict["ReplicaSet", Lane]):
     """All lanes of one client. It has none until a request must go to another node."""
 
-    __slots__ = ("count", "former", "is_remote", "is_watching", "joints", "stays", "until_ms", "when_idle")
+    __slots__ = (
+        "count",
+        "former",
+        "is_remote",
+        "is_watching",
+        "joints",
+        "postponed",
+        "stays",
+        "until_ms",
+        "when_idle",
+    )
 
     def __init__(self, *, is_remote: bool = False) -> None:
         self.is_remote = is_remote
@@ -182,6 +193,8 @@ class Lanes(dict["ReplicaSet", Lane]):
         """Whether it watches keys (WATCH): its reads must be as current as their versions."""
         self.joints: list[Any] = []
         """Its unanswered requests that may use any key, in order (`locks/spanning.py`)."""
+        self.postponed: Postponed | None = None
+        """Its reads that wait for room, if it is a connection to this node."""
         self.until_ms = inf
         """Its next writes must start before this time (`Turn.steady_ms`)."""
         self.when_idle: tuple[Callable[[], None], ...] = ()

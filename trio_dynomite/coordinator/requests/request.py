@@ -151,7 +151,7 @@ class Request:
         if self.is_waiting:
             self.end()
             self.waiter.done(reply)
-            self.args = []  # its deadline keeps this object for a while
+            self.args, self.waiter = [], NOBODY  # its deadline keeps this object for a while
 
     def expire(self) -> None:
         """End the request at its deadline."""

@@ -215,9 +215,12 @@ class Channel:
             return
         if self._trickle is not None and self._out:
             self._end_trickle()
+        self._is_full |= (
+            self.unsent > self.output_max
+        )  # the handler may have seen that, even if all leaves now
         try:
             self._send()
-            if self._pending is None and self._watched is READING and not self._closing:
+            if self._pending is None and self._watched is READING and not (self._closing or self._is_full):
                 return
         except BlockingIOError:
             pass

@@ -14,6 +14,7 @@ from attrs import define, field
 from trio_dynomite.commands.memcached.specs import shown_as
 from trio_dynomite.coordinator.requests.announcements import Unanswered, refusal_after
 from trio_dynomite.coordinator.requests.lanes import Lanes
+from trio_dynomite.coordinator.requests.postponed import Postponed
 from trio_dynomite.data.databases import MARK, name_of
 from trio_dynomite.errors import UnreadableError
 from trio_dynomite.protocol.arrays import elements
@@ -138,6 +139,8 @@ class Connections:
     """Those that run the last commands of a client that has left."""
     paused: dict[Connection, None] = field(factory=dict)
     """Those whose next command waits for the end of CLIENT PAUSE."""
+    full: dict[Connection, None] = field(factory=dict)
+    """Those that wait for room for replies."""
     modes: int = 0
     """What makes the commands of all take the long path (`modes.py`)."""
     pushes_limits: Mapping[str, OutputLimit] = DEFAULT_LIMITS
@@ -155,6 +158,12 @@ class Connections:
         if self.abandoned:
             for done in [one for one in self.abandoned if not one.has_commands]:
                 done.pipe.close()
+
+    def tick(self) -> None:
+        """Let those go on that have room by now. So none depends on being told."""
+        full, self.full = self.full, {}
+        for connection in full:
+            connection.go_on()
 
 
 @define(eq=False)
@@ -232,6 +241,15 @@ class Connection:
     _queued_pushes: int = 0
     """Bytes of messages in the queue, until it is empty again."""
     request_id: ClassVar[None] = None
+
+    def __attrs_post_init__(self) -> None:
+        self.lanes.postponed = Postponed(self.touch)
+
+    @property
+    def postponed(self) -> Postponed:
+        """Its reads that wait for room."""
+        assert self.lanes.postponed is not None
+        return self.lanes.postponed
 
     @property
     def database(self) -> int:
@@ -342,6 +360,8 @@ class Connection:
         while commands := self.backlog.take(most):
             if self.is_closing:
                 self.backlog.drop()
+            elif self.queue and self.postponed.is_full:
+                self.put_off(len(commands))
             elif most is None or self._is_fetched(commands):
                 self.session.run_ready(commands)
             else:
@@ -396,15 +416,37 @@ class Connection:
 
     def go_on(self) -> None:
         """Run the delayed commands if nothing prevents it any more."""
+        self._repeat_reads()
         self._resume()
         self.review_reserve()
 
     drained = go_on
     """Called when the client has read its output."""
 
+    def _repeat_reads(self) -> None:
+        """Send postponed reads again, as far as their replies have room."""
+        if not self.postponed.has_reads or (self.is_closing and not self.queue):
+            return
+        self.shared.full[self] = None
+        if self.pipe.unsent <= self.shared.output_max:
+            self.postponed.submit(waits_for_write=bool(self.queue) and self.queue[0].writes)
+
+    @property
+    def must_pause(self) -> bool:
+        """Whether too much waits to run another request, of this client or on the node."""
+        queue, load = self.queue, self.shared.coordinator.load
+        return bool(queue) and (len(queue) > QUEUE_MAX or self.postponed.is_full or load.is_high)
+
+    def must_stop(self, waiting_bytes: int) -> bool:
+        """Whether a run of commands ends at one whose reply comes later. The load had `waiting_bytes` before
+        the run, and has grown by the replies that wait for a comparison."""
+        has_made_much = self.shared.coordinator.load.waiting_bytes > waiting_bytes + TURN_BYTES
+        return self.stalled is not None or has_made_much or self.must_pause
+
     def _resume(self) -> None:
-        is_full = len(self.queue) > QUEUE_MAX or self.pipe.unsent > self.shared.output_max
-        is_full |= bool(self.queue) and self.shared.coordinator.load.is_high
+        is_full = self.must_pause or self.pipe.unsent > self.shared.output_max
+        if is_full and self.backlog.is_put_off and not self.is_closing:
+            self.shared.full[self] = None
         if self.is_closing or is_full or not self.backlog.resume():
             return
         self.pipe.hold(False)
@@ -465,6 +507,7 @@ class Connection:
     def hang_up(self) -> None:
         """Close the connection behind the replies that were sent. All others are dropped."""
         self.queue.clear()
+        self.postponed.drop()
         if self.client is not None:
             self.client.close()
         self.end()
@@ -506,6 +549,7 @@ class Connection:
         self.shared.abandoned.pop(self, None)
         self.is_closing = True
         self.queue.clear()
+        self.postponed.drop()
         self.backlog.drop()
         self.stalled = None
         if self.client is not None:
@@ -644,15 +688,19 @@ class Connection:
             if place.failure or place.specs:
                 failure = place.failure_of_write() or failure
                 may_have_failed |= bool(failure or place.failure)
+            place.reply = b""  # a deadline may keep the place for a while
         if failure:
             self._skip_behind(failure)
+        data = b"".join(out)
+        self.postponed.release(data, are_all=not queue)
         if not queue:
             self._queued_pushes = self.unanswered.kinds = 0
-        if data := b"".join(out):
+        if data:
             if may_have_failed:
                 self.session.send_failures(data)
             else:
                 self.pipe.write(data)
+        self._repeat_reads()
         if self.is_closing:
             self.end()
         elif self.backlog.is_put_off:
@@ -814,4 +862,5 @@ class Place:
             if reply[:1] == b"-" or (self.specs and b"\n-" in reply):
                 for result in elements(b"*\r\n" + reply):
                     self.connection.shared.statistics.tallies.answered(result)
+            self.connection.postponed.hold(self.reply)
             self.connection.touch()

@@ -17,7 +17,7 @@ from trio_dynomite.errors import CommandError, ProtocolError
 from trio_dynomite.protocol.memcached import RequestReader
 from trio_dynomite.protocol.memcached_lines import Request
 from trio_dynomite.protocol.replies import error
-from trio_dynomite.server.connection.connection import QUEUE_MAX, TURN_BYTES, Connection, Place
+from trio_dynomite.server.connection.connection import TURN_BYTES, Connection, Place
 from trio_dynomite.server.memcached import permission, requests
 from trio_dynomite.server.memcached.words import shown, spoken
 from trio_dynomite.server.modes import LOOKING, MONITORED, TIMED
@@ -125,7 +125,7 @@ class MemcachedSession:
         watch = self.server.connections.modes and self.server.connections.modes & (
             MONITORED | TIMED | LOOKING
         )
-        size, started = 0, perf_counter()
+        size, started, waiting_bytes = 0, perf_counter(), coordinator.load.waiting_bytes
         for number, request in enumerate(commands):
             if (waits_for := self._must_wait_for(request)) is not None:
                 connection.put_off(len(commands) - number, waits_for)
@@ -135,7 +135,7 @@ class MemcachedSession:
                 counts[verb] = counts.get(verb, 0) + 1
             reply = service.watched(self, request, self._answer) if watch else self._answer(request)
             if reply is None:
-                if connection.stalled is not None or len(queue) > QUEUE_MAX or coordinator.load.is_high:
+                if connection.must_stop(waiting_bytes):
                     connection.put_off(len(commands) - number - 1)
                     break
                 continue
@@ -143,6 +143,7 @@ class MemcachedSession:
             reply = spoken(reply)
             if queue:
                 queue.append(Place(connection, reply))
+                connection.postponed.hold(reply)
             elif reply:
                 out.append(reply)
             size += len(reply)

@@ -62,3 +62,15 @@ def test_input_beyond_the_spool_waits_in_the_socket() -> None:
     assert (line.send(b"more"), line.hub.turn()) == (0, False)
     line.hub.close()
     line.far.close()
+
+
+@pytest.mark.parametrize(("size", "times"), [(1000, 0), (1001, 1), (50_000, 1)])
+def test_handler_hears_of_room_also_if_the_socket_takes_all_at_once(size: int, times: int) -> None:
+    line = make_line(output_max=1000)
+
+    line.channel.write(bytes(size))
+    line.turn(2)
+
+    assert (len(line.read()), line.handler.times_drained) == (size, times)
+    line.hub.close()
+    line.far.close()
