@@ -117,7 +117,12 @@ def test_no_write_is_acknowledged_that_the_disk_has_refused(
     with pytest.raises(ConnectionError):
         node.command("SET", "large", "x" * 300_000)
 
-    assert "MISCONF" in repr(node.command("SET", "small", "y"))
+    def answer() -> object:
+        with suppress(ConnectionError):  # a turn in which the node tries its disk again ends it, too
+            return node.command("SET", "small", "y")
+        return None
+
+    assert "MISCONF" in repr(answer() or answer() or answer())
 
 
 @pytest.mark.parametrize("engine", ["rocksdb", "redis"])
