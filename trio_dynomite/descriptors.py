@@ -20,6 +20,8 @@ _STRANGERS = 64
 """For connections to the peer port before their HELLO (`links/strangers.py`)."""
 _EACH_PEER = 4
 """For each peer: a connection each way, one that is being replaced, and a file of hints."""
+_EACH_NODE_OF_PROXY = 2
+"""A connection, and one that is being replaced."""
 _TABLES_LEAST = 20
 """The fewest tables that RocksDB can keep open."""
 
@@ -36,6 +38,18 @@ def fitted(settings: Settings) -> Settings:
         fits += tables - half
         settings = evolve(settings, rocksdb=evolve(settings.rocksdb, open_files=half))
     return evolve(settings, limits=evolve(settings.limits, clients=max(1, fits)))
+
+
+def fitted_for_proxy(settings: Settings, nodes: int) -> Settings:
+    """As `fitted`, for a proxy of so many nodes."""
+    fits = allow_clients_of_proxy(nodes, settings.limits.clients)
+    return evolve(settings, limits=evolve(settings.limits, clients=max(1, fits)))
+
+
+def allow_clients_of_proxy(nodes: int, clients: int) -> int:
+    """As `allow_clients`. A proxy has the nodes' settings, but no data, no peer port and no TLS port."""
+    beside = _BESIDE + _REFUSED + _EACH_NODE_OF_PROXY * nodes
+    return min(clients, allow(clients + beside) - beside)
 
 
 def allow_clients(settings: Settings, clients: int) -> int:

@@ -22,6 +22,8 @@ class Turn:
     """The monotonic clock."""
     steady_ms: float = 0.0
     """The wall clock, except that it never goes back. Deadlines between nodes are given by it."""
+    shift_ms: int = 0
+    """How far the cluster's time is ahead of the wall clock, on a proxy or while that clock is wrong."""
     spent_ms: int = 0
     """How long the turn has taken so far; 0 unless that is long."""
     attempt: Callable[[str, Callable[[], object], Callable[[], None]], object] = lambda name, step, _: step()
@@ -40,8 +42,8 @@ class Turn:
 
     @property
     def present_ms(self) -> int:
-        """The wall clock for a request that starts now."""
-        return self.now_ms + self.spent_ms
+        """The time by which keys expire, for a request that starts now. Clients are told no other."""
+        return self.now_ms + self.shift_ms + self.spent_ms
 
     def after(self, seconds: float) -> float:
         """Return the monotonic time at which a client's wait ends if it starts now."""

@@ -65,6 +65,26 @@ def test_proxies_start_from_the_file_or_from_seeds_and_serve_a_port_and_a_socket
 
 
 @pytest.mark.thorough
+def test_status_and_metrics_warn_of_the_certificate_of_a_proxy():
+    with setups.started("cache") as setup:
+        for node in setup.nodes:
+            node.stop()
+        text = Path("cluster.toml").read_text().replace("[peers]", '[peers]\ntls = "all"')
+        Path("cluster.toml").write_text(text)
+        for words in (["init"], ["node"], ["node", "proxy", "--days", "10"]):
+            setup.run("certs", *words)
+        setup.start()
+        with proxy() as one:
+            sample = 'problem{kind="certificate_expires",severity="warning"} 1'
+            assert f"trio_dynomite_proxy_{sample}" in fetch(one, "/metrics")[1]
+            wait_until(lambda: sample in fetch(setup.nodes[0], "/metrics")[1], "a node has heard of it")
+            told = forking.run("status")
+            assert told.returncode == 1
+            assert "A certificate of proxy@" in told.stderr
+            assert "certs node proxy --renew" in told.stderr
+
+
+@pytest.mark.thorough
 def test_the_commands_of_the_page_work(tmp_path):
     with setups.started("cache") as setup, held_ports(1) as (port,):
         seeds = {f"10.0.0.{at + 1}:7101": f"127.0.0.1:{setup.nodes[at].peer_port}" for at in range(2)}

@@ -290,9 +290,88 @@ def test_the_clocks_of_proxies_count_for_nothing():
     for number in range(1, 6):
         cluster.set_clock(f"p{number}", 3600)
     cluster.wait(2)
-    assert cluster.problems("a1") == {}
+    status = cluster.status("a1")
+    (problem,) = status["problems"]
+    assert (status["status"], problem["kind"], problem["nodes"]) == ("ok", "clock_off", [])
+    assert problem["text"].startswith("The clock of proxy@p")
+    assert problem["detail"].endswith("4 other proxies have this problem, too.")
     assert cluster.ask("p1", "SET key value EX 100", "TTL key") == 100
     assert cluster.why_not_ready("p1") == ""
+
+
+def times_told(cluster, name):
+    """The time in seconds, by each way of asking."""
+    client, script = cluster.connect(name), "return redis.call('TIME')"
+    asked = [["TIME"], ["MULTI", "TIME", "EXEC"], [["EVAL", script, 0]], [["EVAL", script, 1, "key"]]]
+    pairs = [client.ask(*commands) for commands in asked]
+    pairs[1] = pairs[1][0]
+    in_info = int(cluster.info(name, "server")["server_time_usec"]) / 1e6
+    return [in_info, *[int(seconds) + int(micros) / 1e6 for seconds, micros in pairs]]
+
+
+@pytest.mark.parametrize("nodes", ["a1", "a1 b1 c1"])
+@pytest.mark.parametrize("ahead_s", [-3600, -0.7, 0, 0.7, 3600])
+def test_a_proxy_tells_the_time_of_its_nodes(nodes, ahead_s):
+    cluster = with_proxies(nodes, "p1")
+    cluster.set_clock("p1", ahead_s)
+    for _ in range(2):  # after a jump of its clock, and after a start with a wrong one
+        before = times_told(cluster, "a1")[0]
+        times = times_told(cluster, "p1")
+        assert before - 0.01 < min(times) <= max(times) < times_told(cluster, "a1")[0] + 0.01
+        assert before - 10 < cluster.ask("p1", "LASTSAVE") <= before + 1
+        assert int(cluster.info("p1")["uptime_in_seconds"]) < 10
+        cluster.kill("p1")
+        cluster.start("p1")
+        cluster.wait_until(lambda: cluster.accepts_clients("p1"))
+    client = cluster.connect("p1")
+    client.ask("CONFIG SET slowlog-log-slower-than 0", "AUTH nobody wrong", "PING")
+    entry = client.ask("ACL LOG")[0]
+    logged = [client.ask("SLOWLOG GET 1")[0][1], entry[entry.index("timestamp-created") + 1] / 1000]
+    assert logged == pytest.approx([times_told(cluster, "a1")[0]] * 2, abs=2)
+
+
+def test_a_proxy_follows_most_clocks_and_keeps_their_time_while_it_is_cut_off():
+    cluster = with_proxies(proxies="p1")
+    for name, ahead_s in (("a1", 100), ("b1", 100), ("c1", 900)):
+        cluster.set_clock(name, ahead_s)
+    cluster.wait(3)
+    cluster.isolate("p1")
+    cluster.wait(3)
+    times = [int(cluster.ask(name, "TIME", level=None)[0]) for name in ("p1", "a1", "c1")]
+    assert max(times) - min(times) <= 1
+
+
+def test_status_and_metrics_name_a_node_that_only_a_proxy_cannot_reach():
+    cluster = with_proxies()
+    cluster.wait(12)
+    assert cluster.problems("a1") == {}
+    cluster.cut("p1", "a1")
+    cluster.wait(5)
+    assert cluster.problems("a1") == {}
+    cluster.wait(8)
+    assert cluster.problems("a1") == cluster.problems("b1") == {"link_down": "proxy@p1#0 cannot reach a1"}
+    assert cluster.metric("b1", 'problem{kind="link_down",severity="warning"}') == 1
+    cluster.heal()
+    cluster.wait(2)
+    assert cluster.problems("a1") == cluster.problems("b1") == {}
+    cluster.kill("c1")
+    cluster.wait(20)
+    assert cluster.problems("a1") == {"node_down": "c1 is down"}
+
+
+def test_the_incidents_of_a_proxy_are_problems_while_it_is_connected():
+    cluster = with_proxies(proxies="")
+    cluster.start_proxies("p1", settings={"limits.client_input": 1 << 20})
+    cluster.connect("p1").send("MULTI", *[["SET", "key", "x" * 400_000]] * 4)
+    cluster.wait(16)
+    assert cluster.problems("b1") == {"clients_cut_off": "proxy@p1#0 has disconnected 1 client"}
+    cluster.stop("b1")
+    cluster.start("b1")
+    cluster.wait_settled()
+    assert cluster.metric("b1", 'problem{kind="clients_cut_off"') == 1
+    cluster.kill("p1")
+    cluster.wait(1)
+    assert cluster.problems("b1") == {}
 
 
 def test_a_killed_proxy_leaves_no_lock_and_takes_no_element():

@@ -14,7 +14,7 @@ PROBLEMS = {
     "certificates_unused": ["new certificates are not used, the old ones stay"],
     "cluster_backup_fails": ["cluster_backup.failed"],
     "cluster_unrecorded": ["cluster.unrecorded"],
-    "clock_off": ["clock.off"],
+    "clock_off": ["clock.off", "proxy.clock_off"],
     "data_missing": ["data.missing"],
     "digests_drifted": ["digest.drifted"],
     "disk_damaged": ["disk.damaged"],
@@ -25,7 +25,11 @@ PROBLEMS = {
     "hints_lost": ["hints.damaged"],
     "hints_unstored": ["hints.log_failed"],
     "home_taken": ["home.given_way"],
-    "internal_errors": ["command.failed", "a connection was closed by a mistake in the node"],
+    "internal_errors": [
+        "command.failed",
+        "a connection was closed by a mistake in the node",
+        "a connection was closed by a mistake in the proxy",
+    ],
     "job_fails": ["a side job has failed"],
     "loss_accepted": ["data.given_up"],
     "index_too_large": ["index.given_up"],
@@ -73,8 +77,7 @@ REASONS = {
     "It marks a gap in the log, and matters only to its reader. INFO counts the lines.": [
         "log lines were dropped: nobody read them, or the disk is full"
     ],
-    "A proxy is no member. Its own log and /readyz say so.": [
-        "a connection was closed by a mistake in the proxy",
+    "A proxy that reaches no node can tell none. Its own log and /readyz say so.": [
         "no node answers; the proxy keeps asking",
     ],
     "A cache may have no disk. That matters only for a new secret, whose procedure says what to do.": [

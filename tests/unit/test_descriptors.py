@@ -85,3 +85,10 @@ def test_descriptors_are_reserved_for_tls_handshakes(allow: list[int]) -> None:
         descriptors.fitted(evolve(settings(), nodes=nodes)).limits.clients
         == plain - 2 * WAITING_MAX - SILENT_MAX
     )
+
+
+def test_a_proxy_keeps_no_files_for_the_storage_or_the_ports_of_its_nodes(allow: list[int]) -> None:
+    allow[:] = 1024, 1024
+
+    assert 850 < descriptors.fitted_for_proxy(settings("rocksdb"), 3).limits.clients < 900
+    assert descriptors.fitted_for_proxy(settings("rocksdb"), 200).limits.clients < 500

@@ -10,6 +10,7 @@ from attrs import astuple, evolve, frozen
 from trio_dynomite.admin import words
 from trio_dynomite.cluster.bootstrap.creation import FORBIDDEN, INCOMPLETE
 from trio_dynomite.config.kinds import MEMORY, REDIS, ROCKSDB, SERVED
+from trio_dynomite.model import PROXY
 from trio_dynomite.server.report.troubles import Trouble
 from trio_dynomite.topology.homes import UNCHOSEN
 
@@ -619,6 +620,28 @@ _UNCREATED = {
     ),
 }
 """For a node that has met no cluster, by how its reason begins."""
+_OF_PROXIES = {
+    "clock_off": evolve(
+        ADVICE["clock_off"],
+        severity=NOTICE,
+        detail="It is {offset} the nodes. The proxy uses their time, but programs on its machine may not.",
+    ),
+    "certificate_expires": evolve(
+        ADVICE["certificate_expires"],
+        detail="Then the nodes refuse its new connections, such as those after their restart.",
+        advice="Make a new one, and copy it to each proxy, which needs no restart:",
+        command=("certs", "node", PROXY, "--renew"),
+    ),
+    "certificates_unused": evolve(
+        ADVICE["certificates_unused"], advice="Correct the files; the proxy reads them again by itself."
+    ),
+    "link_down": evolve(ADVICE["link_down"], detail="So its clients' requests may fail or be slow{because}."),
+    "requests_fail": evolve(ADVICE["requests_fail"], advice="See at the proxy which errors clients get:"),
+    "clients_refused": evolve(
+        ADVICE["clients_refused"], advice="Raise that or the proxy's ulimit -n, or see there who holds them:"
+    ),
+}
+"""Where the texts for a proxy differ."""
 
 
 def advice_for(
@@ -629,13 +652,16 @@ def advice_for(
     follows_files: bool = False,
     engine: str | None = None,
     platform: str = "",
+    is_proxy: bool = False,
 ) -> Advice:
-    """Return the texts for a trouble of the node `name`. Its kind must be in `ADVICE`.
+    """Return the texts for a trouble of the node or proxy `name`. Its kind must be in `ADVICE`.
 
     `datacenter` is the one to suggest as a home."""
     limit = "the memory of its storage server" if engine in SERVED else "limits.max_memory"
     facts = _facts(name, trouble) | {"datacenter": datacenter, "memory_limit": limit}
     texts = _DISCARDED_FAR if trouble.kind == "writes_discarded" and trouble.reason else ADVICE[trouble.kind]
+    if is_proxy:
+        texts = _OF_PROXIES.get(trouble.kind, texts)
     if trouble.kind == "disk_nearly_full" and engine == MEMORY:
         texts = _SNAPSHOT_ROOM
     if trouble.kind == "data_missing":
@@ -667,6 +693,7 @@ def _facts(name: str, trouble: Trouble) -> dict[str, str]:
         "have": "has" if is_one else "have",
         "reason": sentence(trouble.reason),
         "raw_reason": trouble.reason,
+        "because": trouble.reason and f": {trouble.reason}",
         "path": shlex.quote(trouble.reason),
         "count": f"{figure:,.0f}",
         "s": "" if figure == 1 else "s",

@@ -90,7 +90,7 @@ class NodeCollector(Collector):
         yield from self._locks()
         yield from self._search()
         yield from self._peers()
-        yield from self._problems()
+        yield from problems_of(self.document["problems"])
         yield from self._work()
 
     def _cluster(self) -> Iterator[Metric]:
@@ -189,20 +189,22 @@ class NodeCollector(Collector):
         refused = [({"peer": name}, peer.hints.refused) for name, peer in coordinator.roster.peers.items()]
         yield counter("peer_hints_refused", "Keys for which there was no room among a peer's hints", refused)
 
-    def _problems(self) -> Iterator[Metric]:
-        worst: dict[str, Mapping[str, Any]] = {}
-        for problem in self.document["problems"]:  # the worst first
-            worst.setdefault(problem["kind"], problem)
-        samples = [({"kind": kind, "severity": each["severity"]}, 1) for kind, each in worst.items()]
-        yield gauge("problem", "1 for each kind of problem that there is now", samples)
-        since = [({"kind": kind}, each["since"]) for kind, each in worst.items()]
-        yield gauge("problem_since_timestamp_seconds", "When each kind of problem began", since)
-
     def _work(self) -> Iterator[Metric]:
         jobs = self.document["work"]
         for name, help_text in _WORK.items():
             samples = [({"kind": job["kind"], "peers": ",".join(job["peers"])}, job[name]) for job in jobs]
             yield gauge(f"work_{name}", help_text, samples)
+
+
+def problems_of(problems: Iterable[Mapping[str, Any]], prefix: str = "") -> Iterator[Metric]:
+    """Yield the metrics of some problems, of which the worst come first."""
+    worst: dict[str, Mapping[str, Any]] = {}
+    for problem in problems:
+        worst.setdefault(problem["kind"], problem)
+    samples = [({"kind": kind, "severity": each["severity"]}, 1) for kind, each in worst.items()]
+    yield gauge(f"{prefix}problem", "1 for each kind of problem that there is now", samples)
+    since = [({"kind": kind}, each["since"]) for kind, each in worst.items()]
+    yield gauge(f"{prefix}problem_since_timestamp_seconds", "When each kind of problem began", since)
 
 
 def requests_of(server: Server, prefix: str = "") -> Iterator[Metric]:

@@ -99,7 +99,8 @@ class Observer:
         found = [Trouble(kind, result["time"], nodes) for kind, nodes in seen_here.items() if nodes]
         found += eviction.differences(coordinator.table.ring, reports, result["time"])
         troubles[own] = [*troubles[own], *found]
-        result["problems"] = find_problems(result, troubles, self._settings())
+        of_proxies = {name: each for one in reports.values() for name, each in one.proxy_troubles.items()}
+        result["problems"] = find_problems(result, troubles, self._settings(), of_proxies)
         result["status"] = status_of(result["problems"])
         return result
 

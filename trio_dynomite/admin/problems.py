@@ -10,7 +10,7 @@ from math import inf
 from typing import Any
 
 import msgspec
-from attrs import astuple, frozen
+from attrs import astuple, evolve, frozen
 
 from trio_dynomite import __version__
 from trio_dynomite.admin import words
@@ -21,11 +21,13 @@ from trio_dynomite.admin.advice import (
     NOTICE,
     SYSTEMD,
     WARNING,
+    Advice,
     advice_for,
     sentence,
 )
 from trio_dynomite.model import Level
 from trio_dynomite.server.report.troubles import Trouble
+from trio_dynomite.wording import counted
 
 _ORDER = (CRITICAL, WARNING, NOTICE)
 _SYNCING = frozenset({"WRITES_ONLY", "RESUMING"})
@@ -101,7 +103,10 @@ def status_of(problems: Sequence[Problem]) -> str:
 
 
 def find_problems(
-    document: Document, troubles: Mapping[str, Sequence[Trouble]], settings: Settings
+    document: Document,
+    troubles: Mapping[str, Sequence[Trouble]],
+    settings: Settings,
+    of_proxies: Mapping[str, Sequence[Trouble]] | None = None,
 ) -> list[Problem]:
     """All that is wrong, the worst first; of the same severity what began last."""
     own = next(node for node in document["nodes"] if node["name"] == document["answered_by"])
@@ -116,6 +121,7 @@ def find_problems(
         *missing,
         *_not_serving(document, troubles),
         *_troubles(document, troubles, settings),
+        *_of_proxies(document, of_proxies or {}),
         *_mixed_versions(document),
     ]
     return sorted(found, key=lambda problem: (_ORDER.index(problem["severity"]), -problem["since"]))
@@ -424,7 +430,7 @@ def _mixed_versions(document: Document) -> Iterator[Problem]:
 def _troubles(
     document: Document, troubles: Mapping[str, Sequence[Trouble]], settings: Settings
 ) -> Iterator[Problem]:
-    can_all = all([each["readable_ratio"] == each["writable_ratio"] == 1 for each in document["datacenters"]])
+    can_all = _has_all_keys(document)
     can_all &= "home_unknown" not in [one.kind for reported in troubles.values() for one in reported]
     up = {node["name"]: node for node in document["nodes"] if node["liveness"] == "up"}
     found = [(name, trouble) for name, reported in troubles.items() for trouble in reported]
@@ -459,6 +465,40 @@ def _troubles(
         severity, *texts = astuple(advice)
         nodes = trouble.nodes if kind in _OF_OTHERS else [name, *trouble.nodes]
         yield _problem(kind, severity, nodes, trouble.since, *texts)
+
+
+def _has_all_keys(document: Document) -> bool:
+    return all([each["readable_ratio"] == each["writable_ratio"] == 1 for each in document["datacenters"]])
+
+
+def _of_proxies(document: Document, troubles: Mapping[str, Sequence[Trouble]]) -> Iterator[Problem]:
+    """Leave out what only follows from a problem of the nodes."""
+    up = [node for node in document["nodes"] if node["liveness"] == "up"]
+    settled = {node["name"] for node in up if _lasted(document, node) > _GRACE_S["link_down"]}
+    found: list[tuple[str, Trouble]] = []
+    for name, reported in troubles.items():
+        for trouble in reported:
+            if trouble.kind == "link_down":
+                if nodes := [node for node in trouble.nodes if node in settled]:
+                    found.append((name, msgspec.structs.replace(trouble, nodes=nodes)))
+            elif trouble.kind != "requests_fail" or _has_all_keys(document):
+                found.append((name, trouble))
+    return problems_of_proxies(found, document["time"])
+
+
+def problems_of_proxies(found: Iterable[tuple[str, Trouble]], now: float) -> Iterator[Problem]:
+    """One problem of each kind, with the worst proxy. Hundreds may share a certificate, or a network."""
+    by_kind: dict[str, list[tuple[Advice, Trouble]]] = {}
+    for name, trouble in sorted(found, key=lambda one: (one[1].since, one[0])):
+        if trouble.kind in ADVICE and now - trouble.since >= _GRACE_S.get(trouble.kind, -inf):
+            by_kind.setdefault(trouble.kind, []).append((advice_for(name, trouble, is_proxy=True), trouble))
+    for kind, each in by_kind.items():
+        advice, trouble = min(each, key=lambda one: _ORDER.index(one[0].severity))
+        if others := len(each) - 1:
+            more = f"{counted(others, 'other proxy has', 'other proxies have')} this problem, too."
+            advice = evolve(advice, detail=f"{advice.detail} {more}")
+        severity, *texts = astuple(advice)
+        yield _problem(kind, severity, [], trouble.since, *texts)
 
 
 def _departures(found: Sequence[tuple[str, Trouble]], up: Iterable[str]) -> Iterator[tuple[str, Trouble]]:

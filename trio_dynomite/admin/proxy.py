@@ -12,7 +12,8 @@ from trio_dynomite import __version__
 from trio_dynomite.admin import health
 from trio_dynomite.admin.cluster import METRICS
 from trio_dynomite.admin.endpoint import Endpoint
-from trio_dynomite.admin.metrics import counter, gauge, requests_of
+from trio_dynomite.admin.metrics import counter, gauge, problems_of, requests_of
+from trio_dynomite.admin.problems import problems_of_proxies
 from trio_dynomite.server.statistics.memory import resident_bytes
 
 if TYPE_CHECKING:
@@ -45,6 +46,8 @@ class ProxyCollector(Collector):
         yield gauge("proxy_memory_bytes", "Memory of this process", [({}, resident_bytes())])
         yield counter("proxy_cpu_seconds", "CPU time of this process", [({}, server.cpu_s())])
         yield from requests_of(server, "proxy_")
+        found = [(node.name, one) for one in server.troubles.look()]
+        yield from problems_of(problems_of_proxies(found, coordinator.turn.present_ms / 1000), "proxy_")
 
 
 async def metrics(site: Site, request: Request) -> Response:

@@ -52,7 +52,7 @@ from trio_dynomite.model import Node, NodeState
 class Cluster:
     """The parts of one node that deal with other nodes."""
 
-    _handshake = Handshake
+    _handshake, _timekeeper = Handshake, Timekeeper
 
     def __init__(
         self, roster: Roster, known: dict[str, Member], repair: type[AntiEntropy] = AntiEntropy
@@ -84,7 +84,7 @@ class Cluster:
         roster = self.roster
         self.clocks, self.rhythm = Clocks(roster.settings.clock_drift_max_ms), Rhythm(roster.settings)
         self.leases = Leases(roster)
-        self.timekeeper = Timekeeper(roster, self.clocks, self.leases)
+        self.timekeeper = self._timekeeper(roster, self.clocks, self.leases)
         self.detector = FailureDetector(
             roster,
             self.rhythm,

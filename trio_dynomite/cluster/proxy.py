@@ -5,6 +5,7 @@ It has the parts of any node, and so forwards, queries outcomes and blocks like 
 1. It keeps a link to every node, and gets their calls within these links.
 2. It neither founds nor changes anything. It adopts the ring of a node whole (`choose_ring`).
 3. It serves when a serving node has sent the users and scripts.
+4. Its time is that of the nodes (`liveness/proxy_time.py`).
 """
 
 from collections.abc import Callable, Iterable
@@ -18,6 +19,7 @@ from trio_dynomite.cluster.links.acceptor import Acceptor
 from trio_dynomite.cluster.links.broadcast import Reply
 from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.cluster.liveness.presence import Liveness
+from trio_dynomite.cluster.liveness.proxy_time import ProxyTimekeeper
 from trio_dynomite.cluster.map.admission import unknown_peer
 from trio_dynomite.cluster.map.known_map import is_later
 from trio_dynomite.cluster.roster import Roster
@@ -100,7 +102,7 @@ class ProxyHandshake(Handshake):
 class ProxyCluster(Cluster):
     """The parts of a proxy that deal with the nodes."""
 
-    _handshake = ProxyHandshake
+    _handshake, _timekeeper = ProxyHandshake, ProxyTimekeeper
 
     def __init__(self, roster: Roster, known: dict[str, Member], view: View) -> None:
         super().__init__(roster, known)

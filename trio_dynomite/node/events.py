@@ -20,6 +20,7 @@ WARNINGS = {
     "gossip.refused": "another node has this node's name: rename one",
     "client.tls_failed": "check the client's TLS version, its certificate, and that it trusts tls.ca",
     "clock.off": "set this machine's clock; until then, the node serves no reads",
+    "proxy.clock_off": "set this machine's clock; the proxy uses the nodes' time, but programs may not",
     "collection.held": "start these nodes, or remove them with CLUSTER FORGET; see status for deleted ones",
     "members.alone": "start the other nodes, or correct cluster.seeds; until then, tombstones stay",
     "tokens.pending": "the node goes on by itself afterwards; until then, it owns no slots",

@@ -27,7 +27,7 @@ from trio_dynomite.logs import get_logger
 from trio_dynomite.membership.seeds import joined
 from trio_dynomite.model import PROXY, NodeState
 from trio_dynomite.network.calling import Caller
-from trio_dynomite.network.certificates import Certificates
+from trio_dynomite.network.certificates import Certificates, InFiles
 from trio_dynomite.network.hub.alarm import Alarm
 from trio_dynomite.network.hub.clock import both_clocks
 from trio_dynomite.network.hub.handshakes import Handshakes
@@ -84,11 +84,11 @@ async def run(
         if wish.rack and wish.rack not in racks:
             raise ValueError(f"it has no rack {wish.rack!r}; give --rack {' or '.join(racks)}")
         own = own_table(name, (datacenter, wish.rack), wish.port, wish.admin_port)
-        settings = descriptors.fitted(of_proxy(file, told.settings, own, wish.changed))
+        settings = of_proxy(file, told.settings, own, wish.changed)
     except ValueError as why:
         raise _refusal({told.name: why}) from None
     raw = assemble(
-        settings,
+        descriptors.fitted_for_proxy(settings, len(told.view.nodes)),
         name,
         both_clocks(),
         run_id=secrets.token_hex(20),
@@ -171,6 +171,9 @@ class ProxyProcess:
         place, traffic = raw.coordinator.node.place, server.statistics.peer_traffic
         self.caller = Caller.of(self.hub, server.settings, place, self.finder.certificates, traffic)
         server.cpu_s = time.process_time
+        if isinstance(certificates := self.finder.certificates, InFiles):
+            server.certificate_days = certificates.days_left
+            server.troubles.reasons["certificates_unused"] = lambda: certificates.failure
 
     def _on_error(self, error: Exception) -> None:
         self.raw.coordinator.counters.internal_errors += 1

@@ -180,6 +180,8 @@ class RawNode:
             recall_libraries(self.server)
         elif state is NodeState.NORMAL:
             self.server.shared_users.begin()
+            if self.server.is_proxy:  # only now it knows the time, which LASTSAVE tells
+                self.server.started_ms = self.coordinator.turn.present_ms
         self.gossip.gossip.announce(self.gossip.clock(), state=state)
         self.on_state(state)
 

@@ -57,6 +57,7 @@ class Monitors:
     def show_line(self, who: str, args: list[bytes], database: int = 0) -> None:
         """Show a command of `who`."""
         words = " ".join([quoted_bytes(word) for word in args])
-        line = f"+{time():.6f} [{database} {who}] {words}\r\n".encode()
+        now_s = time() + self.connections.coordinator.turn.shift_ms / 1000
+        line = f"+{now_s:.6f} [{database} {who}] {words}\r\n".encode()
         for monitor in list(self.sessions):
             monitor.push(line)

@@ -76,7 +76,7 @@ def note(connection: Connection, denial: Denial, context: str) -> None:
     """Write into the log that a session was refused something."""
     if denial.reason is Reason.PATTERN:
         return
-    now_ms = connection.shared.coordinator.turn.now_ms
+    now_ms = connection.shared.coordinator.turn.present_ms
     connection.shared.users.log.note(
         denial.reason, context, denial.object, denial.user, client_line(connection), now_ms
     )

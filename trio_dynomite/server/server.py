@@ -41,6 +41,7 @@ from trio_dynomite.server.modes import LOOKING, MONITORED, TIMED
 from trio_dynomite.server.monitor import Monitors
 from trio_dynomite.server.notifications import Notifications
 from trio_dynomite.server.pause import Pause
+from trio_dynomite.server.report.proxies import ProxyTroubles
 from trio_dynomite.server.report.troubles import Troubles
 from trio_dynomite.server.report.work import Work
 from trio_dynomite.server.sentinel.choice import Sentinel
@@ -89,6 +90,7 @@ class Server:
     """The progress of syncs, comparisons and hint delivery."""
     troubles: Troubles = field(init=False)
     """The problems of this node."""
+    proxy_troubles: ProxyTroubles = field(init=False)
     certificate_days: Callable[[float], float] = lambda now_s: inf
     """Given the Unix time: days until a certificate of this node expires."""
     disk_space: Callable[[], tuple[int, int] | None] = lambda: None
@@ -161,6 +163,7 @@ class Server:
         self.notifications = Notifications(self.coordinator, self.pubsub, self.audience, self.shares)
         self.tracking = TrackingTable(self.connections, self.scripts, self.after)
         self.work, self.troubles = Work(self.coordinator, self.indexes), Troubles(self)
+        self.proxy_troubles = ProxyTroubles(self.coordinator, self.troubles)
         self.troubles.reasons["users_unstored"] = self.shared_users.why_unstored
         self._ids = ClientIds(self.coordinator)
         self.pause = Pause(self.connections, self.scripts)
@@ -334,9 +337,10 @@ class Server:
     def _keep_statistics(self) -> None:
         self.statistics.rates.tick(self.coordinator.turn.mono_s)
         self.work.tick()
-        if self.statistics.history.tick(self.coordinator.turn.mono_s):
+        if is_due := self.statistics.history.tick(self.coordinator.turn.mono_s):
             self.statistics.durations.forget_longest()
             self.troubles.look()
+        self.proxy_troubles.tick(is_due=is_due)
 
     def catch_up(self) -> None:
         """Count what the native core has run, and how long clients waited."""

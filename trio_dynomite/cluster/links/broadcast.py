@@ -168,9 +168,10 @@ class Topic:
 
 @frozen
 class StoredTopic:
-    """A topic whose owner answers a change itself, when it has stored it."""
+    """A topic whose owner sees who sends a change, and answers it itself, as when it has stored it."""
 
-    everything: Callable[[], Entries]
+    everything: Callable[[], Entries | None]
+    """None: nothing is sent."""
     hear: Callable[[Peer, Entries, Reply], None]
 
 
@@ -231,7 +232,8 @@ class Common:
         """Send everything to a peer that has connected, before the requests that have waited for it."""
         send = partial(self.broadcasts.send, is_ahead=True)
         for name, topic in self.topics.items():
-            send(peer, Share(name, topic.everything()))
+            if (entries := topic.everything()) is not None:
+                send(peer, Share(name, entries))
         send(peer, AllShared(), partial(self._has_all, peer))
 
     def _has_all(self, peer: Peer, answer: Any) -> None:

@@ -121,12 +121,16 @@ class Clocks:
         own_ms, others_ms = now_ms - int(mono_s * 1000), [one.ms for one in self._offsets.values()]
         verdict = judge(own_ms, others_ms, self.drift_max_ms)
         self.is_disputed = any([abs(other_ms - own_ms) > self.drift_max_ms for other_ms in others_ms])
-        self.beyond_ms, self._follow_ms = verdict.beyond_ms, verdict.follow_ms
-        before, limit = self.is_off, self.drift_max_ms // (2 if self.is_off else 1)
-        self.is_off = abs(self.beyond_ms) > limit
+        has_changed, self._follow_ms = self.note_error(verdict.beyond_ms), verdict.follow_ms
         if not self.is_off:
             followed = [one.ms for name, one in self._offsets.items() if name not in clock_references]
             self._follow_ms = max([own_ms, *[ms for ms in followed if ms <= verdict.follow_ms]])
+        return has_changed
+
+    def note_error(self, beyond_ms: int) -> bool:
+        """Set `beyond_ms`; return whether `is_off` has changed."""
+        before, limit = self.is_off, self.drift_max_ms // (2 if self.is_off else 1)
+        self.beyond_ms, self.is_off = beyond_ms, abs(beyond_ms) > limit
         return self.is_off is not before
 
     def stamp_ms(self, now_ms: int, mono_s: float) -> int:

@@ -27,27 +27,31 @@ class Timekeeper:
     roster: Roster
     clocks: Clocks
     leases: Leases
-    _began_ms: int = 0
-    """The time of commands when the turn began."""
 
     def advance_clock(self) -> None:
         """Advance the clock that timestamps come from; by the other nodes' time while this node's is wrong.
 
         Before a node has served, it cannot know whether its clock is right, and makes no timestamps."""
-        clocks, turn, clock = self.clocks, self.roster.turn, self.roster.keyspace.clock
-        clocks.hear(turn.mono_s)
-        stamp_ms = clocks.stamp_ms(turn.now_ms, turn.mono_s)
-        now_ms = self._began_ms = stamp_ms if clocks.is_off else turn.now_ms
+        turn, clock = self.roster.turn, self.roster.keyspace.clock
+        self.clocks.hear(turn.mono_s)
+        now_ms, stamp_ms = self._times_ms()
+        turn.shift_ms = now_ms - turn.now_ms
         if self.roster.has_served:
             clock.advance(now_ms, stamp_ms, int(turn.mono_s * 1000))
-        clock.now_ms = now_ms + turn.spent_ms
+        clock.now_ms = turn.present_ms
+
+    def _times_ms(self) -> tuple[int, int]:
+        """Return the time of commands and that of timestamps, when the turn began."""
+        turn = self.roster.turn
+        stamp_ms = self.clocks.stamp_ms(turn.now_ms, turn.mono_s)
+        return stamp_ms if self.clocks.is_off else turn.now_ms, stamp_ms
 
     def spend(self, spent_ms: int) -> None:
         """Move the time of commands on to so long after the beginning of the turn.
 
         Timestamps stay behind: the leases may have ended, and those of a new primary must be later."""
         self.roster.turn.spent_ms = spent_ms
-        self.roster.keyspace.clock.now_ms = self._began_ms + spent_ms
+        self.roster.keyspace.clock.now_ms = self.roster.turn.present_ms
 
     def clock_leapt(self) -> None:
         """Expire all leases after this node's wall clock has jumped ahead.
@@ -66,8 +70,7 @@ class Timekeeper:
         if clocks.look(self.roster.turn.now_ms, self.roster.turn.mono_s, clock_references):
             what = "clock.off" if clocks.is_off else "clock.right_again"
             self.roster.log(what, ahead_ms=clocks.beyond_ms, limit="timeouts.max_clock_drift")
-            is_serving_data = self.roster.own.state is NodeState.NORMAL and not self.roster.settings.is_proxy
-            if clocks.is_off and is_serving_data:
+            if clocks.is_off and self.roster.own.state is NodeState.NORMAL:
                 self.roster.coordinator.failover.set_state(NodeState.WRITES_ONLY)
 
     def hear(self, peer: Peer, report: Report, asked_s: float) -> None:

@@ -149,7 +149,7 @@ def acl_log(session: Session, args: list[bytes]) -> bytes:
         log.reset()
         return OK
     count = max(0, integer_argument(args[2])) if len(args) == 3 else _LOG_SHOWN
-    now_ms = session.server.coordinator.turn.now_ms
+    now_ms = session.server.coordinator.turn.present_ms
     return array([_logged(entry, now_ms, session.connection.resp) for entry in log.entries[:count]])
 
 

@@ -50,7 +50,7 @@ def latency_graph(session: Session, args: list[bytes]) -> bytes:
     event = session.server.statistics.latency.events.get(name)
     if event is None:
         raise CommandError(f"ERR No samples available for event '{name}'")
-    now_s = session.server.coordinator.turn.now_ms // 1000
+    now_s = session.server.coordinator.turn.present_ms // 1000
     return verbatim(draw(name, event, now_s).encode(), session.connection.resp)
 
 

@@ -65,7 +65,7 @@ def _general(service: Memcached) -> dict[str, object]:
     return {
         "pid": os.getpid(),
         "uptime": (now_ms - server.started_ms) // 1000,
-        "time": now_ms // 1000,
+        "time": server.coordinator.turn.present_ms // 1000,
         "version": VERSION.decode(),
         "pointer_size": 64,
         "max_connections": server.settings.limits.clients,

@@ -82,6 +82,6 @@ def _in_redis(request: Request) -> Iterator[list[bytes]]:
 
 
 def _note(session: MemcachedSession, denial: Denial) -> None:
-    users, now_ms = session.server.users, session.server.coordinator.turn.now_ms
+    users, now_ms = session.server.users, session.server.coordinator.turn.present_ms
     client = f"addr={session.state.address} memcached"
     users.log.note(denial.reason, "toplevel", denial.object, denial.user, client, now_ms)

@@ -143,6 +143,8 @@ class Report(msgspec.Struct, array_like=True, kw_only=True):
     max_memory: int | None = None
     """Both as CONFIG GET has them; None where CONFIG SET cannot change them."""
     proxies: int = 0
+    proxy_troubles: dict[str, list[Trouble]] = {}
+    """By the names of those proxies that have any."""
 
     @property
     def has_full_storage(self) -> bool:
@@ -195,6 +197,7 @@ def report_of(server: Server, *, with_standings: bool = False) -> Report:
         memory_limit_bytes=eviction.limit or store.health.server_limit,
         clients=len(server.connections.by_id),
         proxies=len(server.coordinator.cluster.proxies),
+        proxy_troubles=server.proxy_troubles.of_connected(),
         requests_per_s=rates.get("commands", 0.0) + rates.get("proxied", 0.0),
         failed_per_s=rates.get("failed", 0.0),
         p50_s=now.p50_s,

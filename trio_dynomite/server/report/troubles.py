@@ -1,4 +1,4 @@
-"""Find what is wrong on one node, and since when.
+"""Find what is wrong on one node or proxy, and since when.
 
 `admin/advice.py` explains what it means for the cluster and what to do.
 """
@@ -101,15 +101,13 @@ class Troubles:
     def look(self) -> list[Trouble]:
         """Return the current problems. Called every few seconds, to know when each began."""
         server, coordinator = self.server, self.server.coordinator
-        now = coordinator.turn.now_ms / 1000
+        is_proxy, turn = coordinator.roster.settings.is_proxy, coordinator.turn
+        if is_proxy and not coordinator.roster.has_served:  # it does not know the time yet
+            return []
+        now = (turn.present_ms if is_proxy else turn.now_ms) / 1000  # that of whoever shows them
         checks = {
-            "the node": _of_node(server),
-            "storage": _of_storage(coordinator),
-            "the disk": _of_disk(server),
-            "copies": _of_copies(server),
-            "peers": _of_peers(coordinator),
-            "moves": _of_moves(coordinator),
-            "homes": _of_homes(server),
+            "the process": _of_process(server),
+            **({"the nodes": _of_proxy(coordinator.roster)} if is_proxy else _checks_of_node(server)),
             "incidents": self._of_counters(),
             **{kind: _of_reason(kind, why) for kind, why in self.reasons.items()},
         }
@@ -176,12 +174,45 @@ def is_paused(coordinator: Coordinator, replica_set: ReplicaSet) -> bool:
     return have_data and coordinator.deadlines.was_paused(coordinator.turn.mono_s)
 
 
-def _of_node(server: Checked) -> Iterator[Trouble]:
-    coordinator, roster = server.coordinator, server.coordinator.roster
+def _checks_of_node(server: Checked) -> dict[str, Iterator[Trouble]]:
+    coordinator = server.coordinator
+    return {
+        "the node": _of_node(server),
+        "storage": _of_storage(coordinator),
+        "the disk": _of_disk(server),
+        "copies": _of_copies(server),
+        "peers": _of_peers(coordinator),
+        "moves": _of_moves(coordinator),
+        "homes": _of_homes(server),
+    }
+
+
+def _of_process(server: Checked) -> Iterator[Trouble]:
+    """Those that nodes and proxies have in common."""
+    coordinator = server.coordinator
     if coordinator.cluster.clocks.is_off:
         yield Trouble("clock_off", figure=coordinator.cluster.clocks.beyond_ms / 1000)
     if failure := server.scripts.libraries.failure:
         yield Trouble("functions_missing", reason=failure)
+    if (ratio := server.statistics.history.failed_ratio) > FAILING_RATIO:
+        yield Trouble("requests_fail", figure=ratio)
+    if (days := server.certificate_days(coordinator.turn.present_ms / 1000)) < CERTIFICATE_DAYS:
+        yield Trouble("certificate_expires", figure=days)
+
+
+def _of_proxy(roster: Roster) -> Iterator[Trouble]:
+    if lacking := unreached(roster):
+        refusals = [roster.peers[name].identity.refusal for name in lacking]
+        yield Trouble("link_down", nodes=lacking, reason=next(filter(None, refusals), ""))
+
+
+def unreached(roster: Roster) -> list[str]:
+    """Return the nodes that a proxy does not reach, or only through another one."""
+    return sorted([name for name, peer in roster.peers.items() if not peer.is_open or peer.is_tunnelled])
+
+
+def _of_node(server: Checked) -> Iterator[Trouble]:
+    coordinator, roster = server.coordinator, server.coordinator.roster
     if names := sorted(server.indexes.given_up):
         yield Trouble("index_too_large", reason=", ".join([quoted(name) for name in names]))
     if coordinator.cluster.initial_sync.waits_for:
@@ -206,10 +237,6 @@ def _of_node(server: Checked) -> Iterator[Trouble]:
         yield Trouble("loss_accepted")
     if any([is_paused(coordinator, one) for one in coordinator.table.replica_sets]):
         yield Trouble("node_busy")
-    if (ratio := server.statistics.history.failed_ratio) > FAILING_RATIO:
-        yield Trouble("requests_fail", figure=ratio)
-    if (days := server.certificate_days(coordinator.turn.now_ms / 1000)) < CERTIFICATE_DAYS:
-        yield Trouble("certificate_expires", figure=days)
 
 
 def _of_storage(coordinator: Coordinator) -> Iterator[Trouble]:

@@ -88,7 +88,7 @@ class Statistics:
         self.peer_traffic.received = self.peer_traffic.sent = 0
 
     def _was_slow(self, session: Client, name: str, args: list[bytes], seconds: float) -> None:
-        now_s, usec = self.turn.now_ms // 1000, int(seconds * 1e6)
+        now_s, usec = self.turn.present_ms // 1000, int(seconds * 1e6)
         spec = named(name.encode())
         is_fast = spec is not None and "fast" in spec.flags
         if spec is not None and "skip_commandlog" in spec.flags:

@@ -124,7 +124,10 @@ def _set_client_input(server: Server, value: bytes) -> Act:
 
 def _set_clients(server: Server, value: bytes) -> Act:
     clients, settings = number_within(value, 1, _CLIENTS_MOST), server.settings
-    fits = descriptors.allow_clients(settings, clients)
+    if server.is_proxy:
+        fits = descriptors.allow_clients_of_proxy(len(server.coordinator.roster.peers), clients)
+    else:
+        fits = descriptors.allow_clients(settings, clients)
     if fits < clients:
         raise ValueError(
             "The operating system is not able to handle the specified number of clients, try with"

@@ -170,7 +170,7 @@ def _object(session: Session, args: list[bytes]) -> bytes | None:
         size = max(0, len(dumped.partition(b"\r\n")[2]) - _AROUND_VALUE)
         name = encoding.split(b"\r\n")[1].decode()
         idle_s = int(idle[1:-2])
-        lru = (session.server.coordinator.turn.now_ms // 1000 - idle_s) & 0xFFFFFF
+        lru = (session.server.coordinator.turn.present_ms // 1000 - idle_s) & 0xFFFFFF
         form = f"refcount:1 encoding:{name} serializedlength:{size}"
         return simple(f"Value at:0x0 {form} lru:{lru} lru_seconds_idle:{idle_s}")
 

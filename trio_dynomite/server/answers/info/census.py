@@ -86,7 +86,7 @@ class Census:
             if read and not store.when_open(read, self._go_on, is_full=False):
                 break
             with store.beside_damage():
-                more = store.tally(slots, self.coordinator.turn.now_ms)
+                more = store.tally(slots, self.coordinator.turn.present_ms)
                 self._counted[start] = _added([self._counted.get(start, {}), more])
             for _ in slots:
                 left.popleft()

@@ -31,7 +31,7 @@ Fields = dict[str, object]
 def server_fields(server: Server) -> Fields:
     """# Server."""
     node = server.coordinator.node
-    uptime_s = max(0, server.coordinator.turn.now_ms - server.started_ms) // 1000
+    uptime_s = max(0, server.coordinator.turn.present_ms - server.started_ms) // 1000
     return {
         "redis_version": REDIS_VERSION,
         "server_name": "trio-dynomite",
@@ -50,12 +50,12 @@ def server_fields(server: Server) -> Fields:
         "process_supervised": "no",
         "run_id": server.run_id,
         "tcp_port": node.client_port,
-        "server_time_usec": server.coordinator.turn.now_ms * 1000,
+        "server_time_usec": server.coordinator.turn.present_ms * 1000,
         "uptime_in_seconds": uptime_s,
         "uptime_in_days": uptime_s // 86400,
         "hz": 20,
         "configured_hz": 20,
-        "lru_clock": server.coordinator.turn.now_ms // 1000 & 0xFFFFFF,
+        "lru_clock": server.coordinator.turn.present_ms // 1000 & 0xFFFFFF,
         "executable": sys.executable,
         "config_file": "",
         "availability_zone": node.rack,
@@ -272,7 +272,7 @@ def key_counts(server: Server, share: Callable[[ReplicaSet], bool] | None = None
     keys = sum([store.key_count(first, last) for first, last in slots])
     on_disk = store.capabilities.is_on_disk
     expires, left_ms = (
-        (len(store.expiry_index), 0) if on_disk else store.expiring(slots, coordinator.turn.now_ms)
+        (len(store.expiry_index), 0) if on_disk else store.expiring(slots, coordinator.turn.present_ms)
     )
     keys -= sum([tally[0] for tally in numbered.values()])
     expires = max(0, min(keys, expires - sum([tally[1] for tally in numbered.values()])))
