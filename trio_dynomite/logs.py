@@ -23,7 +23,7 @@ from attrs import frozen
 from structlog.typing import EventDict, FilteringBoundLogger, Processor, WrappedLogger
 
 from trio_dynomite.streams import Background
-from trio_dynomite.wording import hide_logins
+from trio_dynomite.wording import clean, hide_logins, shortened
 
 _PLAIN = re.compile(r"[^\s\"=\\]+")
 _KEPT = 200
@@ -52,6 +52,7 @@ def configure(node: str, level: str = "info", stream: TextIO | None = None) -> N
     structlog.configure(
         processors=[
             structlog.processors.add_log_level,
+            _shortened,
             _without_logins,
             _keep(written),
             structlog.processors.TimeStamper(fmt="iso", utc=True),
@@ -109,6 +110,11 @@ def _logger_class(written: int) -> type[FilteringBoundLogger]:
     return type("Logger", (passing,), methods)
 
 
+def _shortened(_logger: WrappedLogger, _method: str, event: EventDict) -> EventDict:
+    """Cut long texts, such as those of scripts. They would be kept, and leave other lines no room."""
+    return {key: shortened(value) if isinstance(value, str) else value for key, value in event.items()}
+
+
 def _without_logins(_logger: WrappedLogger, _method: str, event: EventDict) -> EventDict:
     """Hide the passwords in URLs, such as that of the seeds."""
     return {key: hide_logins(str(value)) if "://" in str(value) else value for key, value in event.items()}
@@ -135,7 +141,7 @@ def _line(node: str) -> Processor:
         level, what = event.pop("level"), str(event.pop("event"))
         trace = event.pop("exception", None)
         pairs = "".join(f" {key}={_value(value)}" for key, value in event.items())
-        line = f"{when} {node} {level:<5} {_one_line(what)}{pairs}"
+        line = f"{when} {node} {level:<5} {clean(what)}{pairs}"
         return line if trace is None else f"{line}\n{_indented(trace)}"
 
     return render
@@ -146,15 +152,15 @@ def _milliseconds(timestamp: str) -> str:
     return timestamp[:23] + "Z"
 
 
-def _one_line(text: str) -> str:
-    return text.replace("\n", "\\n")
-
-
 def _value(value: Any) -> str:
     """A value as one word: in quotes when it would not be one. Commas separate the items of a list."""
     text = ",".join(map(str, value)) if isinstance(value, list | tuple) else str(value)
-    return text if _PLAIN.fullmatch(text) else json.dumps(text, ensure_ascii=False)
+    if text.isprintable():
+        return text if _PLAIN.fullmatch(text) else json.dumps(text, ensure_ascii=False)
+    # JSON escapes only some of the characters that a terminal obeys, or that end a line.
+    escaped = [json.dumps(one, ensure_ascii=not one.isprintable())[1:-1] for one in text]
+    return f'"{"".join(escaped)}"'
 
 
 def _indented(trace: str) -> str:
-    return "\n".join(f"    {line}" for line in trace.splitlines())
+    return "\n".join(f"    {clean(shortened(line))}" for line in trace.splitlines())

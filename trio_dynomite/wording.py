@@ -7,6 +7,21 @@ RUN_AS = "DYNOMITE_RUN_AS"
 """The variable in which a script that starts this program says how it was typed, for suggested commands."""
 _LOGIN = re.compile(r"""(:/+)\S*@|(?<![^\s'"\[=,])[\w.%-]*:(?!/)\S*@""")
 """The user and password in a URL, or in an address without a scheme."""
+_TEXT_MAX = 4096
+
+
+def clean(text: str) -> str:
+    """On one line, with escapes in the place of whatever a terminal would not just show."""
+    return (
+        text
+        if text.isprintable()
+        else "".join([one if one.isprintable() else ascii(one)[1:-1] for one in text])
+    )
+
+
+def shortened(text: str) -> str:
+    """A text that is kept or logged, within a length that only those of clients exceed."""
+    return text if len(text) <= _TEXT_MAX else text[:_TEXT_MAX] + "..."
 
 
 def counted(number: int, one: str, several: str = "") -> str:

@@ -129,11 +129,18 @@ VOLATILE = {"limits.max_memory": 150_000, "limits.max_memory_policy": "volatile-
 @pytest.mark.parametrize(
     ("nodes", "storage"), [("a1 a2 b1 c1", "memory"), ("a1 b1 c1", "rocksdb"), ("a1 b1 c1", "redis")]
 )
-def test_a_full_replica_has_keys_evicted_whose_primaries_have_room(nodes: str, storage: Any) -> None:
+@pytest.mark.parametrize("has_events", [False, True])
+def test_a_full_replica_has_keys_evicted_whose_primaries_have_room(
+    nodes: str, storage: Any, has_events: bool
+) -> None:
     cluster = SimCluster(nodes, storage="memory", settings=VOLATILE)
     cluster.wipe("a1", storage=storage)
     cluster.start()
     cluster.wait_settled()
+    assert cluster.ask("b1", ["CONFIG", "SET", "notify-keyspace-events", "Exeg" * has_events]) == "OK"
+    subscriber = cluster.connect("b1")
+    subscriber.ask("HELLO 3")
+    subscriber.send("SUBSCRIBE __keyevent@0__:evicted __keyevent@0__:expired __keyevent@0__:del")
     lasting = [f"lasting{number}" for number in range(30)]
     replies = cluster.ask_each("a1", [f"SET {key} v" for key in lasting])
     for wave in range(10):
@@ -144,6 +151,9 @@ def test_a_full_replica_has_keys_evicted_whose_primaries_have_room(nodes: str, s
     assert max(used(cluster)[-2:]) < 1.25 * 150_000
     assert cluster.ask("a1", ["EXISTS", *lasting]) == len(lasting)
     assert cluster.differences() == []
+    events = [(channel, key) for kind, channel, key in subscriber.pushed if kind == "message"]
+    gone = {f"{wave}:{at}" for wave in range(10) for at in range(30)} - set(cluster.ask("a1", "KEYS *"))
+    assert sorted(events) == [("__keyevent@0__:evicted", key) for key in sorted(gone) if has_events]
 
 
 @pytest.mark.usefixtures("few_slots")

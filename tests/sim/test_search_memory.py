@@ -130,3 +130,19 @@ def test_build_that_does_not_fit_is_given_up_also_after_a_restart(storage):
     cluster.wait(2)
     assert cluster.ask("a1", COUNT) == [11 if storage == "rocksdb" else 400]
     assert "index_too_large" not in cluster.problems("a1")
+
+
+def test_a_proxy_creates_no_index_while_the_nodes_are_full():
+    cluster = started()
+    cluster.start_proxies("p1")
+    assert "OOM" in fill(cluster)
+    assert cluster.ask("p1", "FT.CREATE more SCHEMA tag TAG").startswith("OOM")
+
+
+def test_the_name_of_an_index_is_only_text_in_status():
+    cluster = started()
+    assert set(write(cluster, range(400))) == {1}
+    assert cluster.ask("a1", ["FT.CREATE", b"\xff\x1b[2J\n{name}", *CREATE.split()[2:]]) == "OK"
+    cluster.wait(2)
+    details = [one["detail"] for one in cluster.status("a1")["problems"] if one["kind"] == "index_too_large"]
+    assert [r"building \udcff\x1b[2J\n{name}, so" in detail for detail in details] == [True] * 3

@@ -33,6 +33,7 @@ PROBLEMS = {
     "job_fails": ["a side job has failed"],
     "loss_accepted": ["data.given_up"],
     "index_too_large": ["index.given_up"],
+    "index_unusable": ["index.unusable"],
     "members_unknown": ["members.alone"],
     "members_unstored": ["members.file_failed"],
     "memory_full": ["memory.full"],

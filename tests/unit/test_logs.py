@@ -1,6 +1,7 @@
 """What a log line looks like, and that logging harms nobody."""
 
 import io
+import json
 import re
 from collections.abc import Iterator
 from pathlib import Path
@@ -120,3 +121,29 @@ def test_list_in_a_log_line_is_joined_with_commas(stream: io.StringIO) -> None:
     logs.get_logger().info("down", nodes=["node1", "node2"])
 
     assert stream.getvalue().endswith(" nodes=node1,node2\n")
+
+
+@pytest.mark.parametrize(
+    "letter", ["\x1b", "\x07", "\x7f", "\x9b", "\r", "\x85", "\u2028", "\u202e", "\udcff"]
+)
+def test_a_clients_text_can_neither_steer_a_terminal_nor_forge_a_line(
+    stream: io.StringIO, letter: str
+) -> None:
+    logs.configure("n", "info", stream)
+    text = f"ä{letter}[2J"
+
+    logs.get_logger().error("failed", text=text, exc_info=ValueError(text))
+
+    first, *trace = stream.getvalue().removesuffix("\n").split("\n")
+    assert first.isprintable()
+    assert json.loads(first.partition("text=")[2]) == text
+    assert all([line.isprintable() and line.startswith("    ") for line in trace])
+
+
+def test_a_long_text_is_neither_written_nor_kept_whole(stream: io.StringIO) -> None:
+    logs.configure("n", "info", stream)
+
+    logs.get_logger().info("script.log", text="a://" * 1_000_000)
+
+    assert len(stream.getvalue()) < 5000
+    assert len(logs.recent()[-1].facts["text"]) < 5000

@@ -333,6 +333,13 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             "It has given up building {raw_reason}, so searches that reach it get OOM.",
             "Raise limits.max_memory. Or drop the index, and create it again with fewer fields or documents.",
         ),
+        "index_unusable": Advice(
+            WARNING,
+            "{name} cannot use {count} stored index definition{s}",
+            "Searches that need {name} get an error ({raw_reason}).",
+            "Upgrade it or install the library, and restart it. Or drop the index:",
+            "FT.DROPINDEX",
+        ),
         "policies_differ": Advice(
             NOTICE,
             "Replicas of the same keys have different eviction policies",

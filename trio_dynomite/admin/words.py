@@ -8,6 +8,8 @@ import time
 import unicodedata
 from collections.abc import Iterable, Sequence
 
+from trio_dynomite.wording import clean as clean
+
 UNKNOWN = "\N{EN DASH}"
 """For what is not known."""
 _FRACTIONS = {
@@ -95,11 +97,6 @@ def names(all_of_them: Sequence[str], last: str = "and") -> str:
     if len(all_of_them) < 2:
         return "".join(all_of_them)
     return f"{', '.join(all_of_them[:-1])} {last} {all_of_them[-1]}"
-
-
-def clean(text: str) -> str:
-    """On one line, with escapes in the place of whatever a terminal would not just show."""
-    return "".join([each if each.isprintable() else ascii(each)[1:-1] for each in text])
 
 
 def columns(text: str) -> int:

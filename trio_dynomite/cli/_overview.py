@@ -9,6 +9,7 @@ from trio_dynomite.cli._document import (
     address,
     load_of,
     nodes_by_name,
+    printable,
     sentence,
     sign,
     state_phrase,
@@ -58,6 +59,7 @@ def order(document: Document, view: View) -> list[Document]:
 
 def screen(document: Document, view: View, width: int, height: int, style: Style) -> list[str]:
     """`height` lines at most."""
+    document = printable(document)
     if view.age is not None:
         style = Style()  # old data has no colours
     top = [*_head(document, view, width, style), _brief(document, width, style), ""]
@@ -217,12 +219,12 @@ def _columns_of(nodes: Sequence[Document], field: str) -> list[tuple[float | Non
 
 
 def _slow(command: Document, now: float) -> list[Cell]:
-    text = words.clean(f"{command['command']} {command['key'] or ''}".strip())
+    text = f"{command['command']} {command['key'] or ''}".strip()
     return [
         Cell(f"{words.short_time(command['duration_seconds'])} "),
         Cell(text),
         Cell(command["node"]),
-        Cell(words.clean(command["client"] or "")),
+        Cell(command["client"] or ""),
         Cell(f"{words.span(now - command['time'])} ago"),
     ]
 

@@ -28,6 +28,7 @@ class Progress:
 
     def say(self, text: str, *, logged_every_s: float | None = None) -> None:
         """Replace the line with `text`. Without a terminal, write it as a line at this interval, if any."""
+        text = words.clean(text)
         if self._is_shown:
             sys.stderr.write("\r\x1b[K" + words.cut(text, _options.width() - 1))
             sys.stderr.flush()

@@ -42,6 +42,7 @@ WARNINGS = {
     "disk.lost_data": "check the disk; restore a backup unless other replicas have the data",
     "memory.full": "delete keys, or raise the limit: redis.memory, or for indexes limits.max_memory",
     "index.given_up": "raise limits.max_memory, or drop the index and create a smaller one",
+    "index.unusable": "upgrade this node or install the library, and restart it; or drop the index",
     "eviction.refused": "permit EVAL_RO, SCAN, OBJECT and MEMORY USAGE on the storage server",
     "hints.damaged": _CHECK_DISK,
     "hints.log_failed": _CHECK_DISK,

@@ -534,6 +534,13 @@ class CountDatabases(NodeCall):
     name = b"count databases"
 
 
+class CheckIndex(NodeCall):
+    """Asks before FT.CREATE whether a node can build the index. The answer is b"", or an error reply."""
+
+    name, has_rest = b"check index", True
+    args: list[bytes]
+
+
 class Relay(NodeCall):
     """A proxy has a node make a call to its other proxies. The answer is the list of their answers."""
 

@@ -75,6 +75,7 @@ class Ability(enum.IntEnum):
     ENCODES_ANEW = 1 << 38  # its storage server has a module for a data type, so splices would not fit
     SEARCH = 1 << 39  # the node indexes its records, and answers `AskIndex`
     EXCERPTS = 1 << 41  # its key locks know excerpts and groups, and it heeds `Block.only_looks`
+    EVICTS = 1 << 42  # the node knows `internal_commands.EVICT`
 
 
 class Condition(enum.IntEnum):

@@ -6,6 +6,7 @@ that number, so a document adds no object that the garbage collector tracks.
 
 from collections import deque
 from collections.abc import Iterable, Iterator
+from importlib import import_module
 from typing import TYPE_CHECKING, Any
 
 from sortedcontainers import SortedList
@@ -20,12 +21,21 @@ from trio_dynomite.search.schema import Definition, Field, Kind
 from trio_dynomite.search.tags import TagColumn
 from trio_dynomite.search.texts import TextColumn
 from trio_dynomite.search.values import reader_of
+from trio_dynomite.search.words import stemmer_of
 
 if TYPE_CHECKING:
     from trio_dynomite.search.vectors import Vectors
 
 _NUMBER_BYTES, _KEY_BYTES, _SLOT_BYTES, _DUE_BYTES, _FAILURE_BYTES = 56, 170, 150, 88, 160
 _STEPS_A_FIELD = 32
+
+
+def load_libraries(definition: Definition) -> None:
+    """Import what an index needs. A library that is missing or unfit for this machine may raise anything."""
+    if any([field.space is not None for field in definition.fields]):
+        import_module("trio_dynomite.search.vectors")
+    if any([field.kind is Kind.TEXT and field.is_stemmed for field in definition.fields]):
+        stemmer_of(definition.language)
 
 
 class Index:

@@ -2,10 +2,12 @@
 
 A definition is stored as its FT.CREATE request, among the libraries of functions. So it is sent to all nodes,
 kept with the data and backed up as they are (`commands/scripting/shared.py`).
+
+So a definition outlives the request, and meets every later start. The nodes that are up check it before it is
+stored. One that a node cannot use all the same is **unusable** there: only its searches fail.
 """
 
 from collections.abc import Callable
-from contextlib import suppress
 from typing import TYPE_CHECKING
 
 import msgspec
@@ -15,18 +17,21 @@ from xxhash import xxh3_64_digest
 from trio_dynomite.commands.patterns import compile_glob
 from trio_dynomite.commands.refusals import quoted
 from trio_dynomite.commands.scripting.shared import INDEX, Shared
+from trio_dynomite.coordinator.limits.eviction import OOM
 from trio_dynomite.data.databases import name_of
 from trio_dynomite.data.stamp import unpack
 from trio_dynomite.errors import CommandError
-from trio_dynomite.protocol.calls import AskIndex, SearchIndex
+from trio_dynomite.protocol.calls import AskIndex, CheckIndex, SearchIndex
 from trio_dynomite.protocol.replies import error, text_of
 from trio_dynomite.search.creating import definition_of
 from trio_dynomite.search.found import Scope
+from trio_dynomite.search.index import load_libraries
 from trio_dynomite.search.indexer import Indexer
 from trio_dynomite.search.jobs import Job
 from trio_dynomite.search.options import search_of
 from trio_dynomite.search.query import Search
 from trio_dynomite.search.schema import Definition
+from trio_dynomite.wording import reason_of
 
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.all_keys.survey import Answer
@@ -50,6 +55,20 @@ class Known:
     """Equal for equal requests, such as those of two programs that start together."""
 
 
+@frozen
+class Unusable:
+    """A definition that this node cannot read, or whose index it cannot make."""
+
+    reason: str
+    digest: bytes
+
+
+def _why_unusable(failure: Exception) -> str:
+    if isinstance(failure, CommandError):  # as with an option of a later version
+        return str(failure).removeprefix("ERR ")
+    return f"{type(failure).__name__}: {reason_of(failure)}"
+
+
 @define(eq=False)
 class Indexes:
     """Without a definition, the store does not know this object."""
@@ -61,6 +80,8 @@ class Indexes:
     """None of these on a proxy, or before the store is open."""
     given_up: dict[bytes, Known] = field(factory=dict)
     """Those whose build has exceeded this node's memory limit. It tries again when the limit changes."""
+    unusable: dict[bytes, Unusable] = field(factory=dict)
+    """Those that it has read are `known`, too. Only an upgrade or installation helps: none is retried."""
     _limit: int = 0
     _recovering: list[Indexer] = field(factory=list)
     """Those of the node's start, and those that have met damage. Other replicas have built theirs."""
@@ -72,33 +93,78 @@ class Indexes:
         self.coordinator.walker.surveyor.ask_index = self._serve
         self.coordinator.is_indexing = self.is_recovering
         self.coordinator.eviction.look_at_indexes = self._tick
+        self.coordinator.broadcasts.listen(CheckIndex, lambda call: self.refusal(call.args))
+
+    @property
+    def names(self) -> set[bytes]:
+        """Of all indexes."""
+        return self.known.keys() | self.unusable.keys()
+
+    def refusal(self, args: list[bytes]) -> bytes:
+        """Return the error for an FT.CREATE whose index this node could not build; b"" if it can."""
+        coordinator = self.coordinator
+        if coordinator.roster.settings.is_proxy:
+            return b""
+        if coordinator.disk.makes_no_room() or coordinator.eviction.refuses_writes:
+            coordinator.counters.out_of_memory += 1
+            return error(OOM)
+        try:
+            load_libraries(definition_of(args))
+        except Exception as failure:
+            return error(self._cannot_use(args[1], _why_unusable(failure)))
+        return b""
+
+    def why_unusable(self, name: bytes) -> str:
+        """Return the error for a request that needs an unusable index."""
+        return self._cannot_use(name, self.unusable[name].reason)
+
+    def _cannot_use(self, name: bytes, reason: str) -> str:
+        return f"ERR {self.coordinator.node.name} cannot use the index '{quoted(name)}': {reason}"
+
+    def _note_unusable(self, name: bytes, digest: bytes, failure: Exception) -> None:
+        self.unusable[name] = Unusable(_why_unusable(failure), digest)
+        self.coordinator.log("index.unusable", index=quoted(name), reason=self.unusable[name].reason)
 
     def follow(self) -> None:
         """Bring the indexes in line with the shared definitions."""
         before, self.known = self.known, {}
+        failed, self.unusable = self.unusable, {}
         for entry, (_, stored) in self.shared.entries.items():
             if entry.startswith(INDEX) and stored is not None:
                 name, digest = entry.removeprefix(INDEX), xxh3_64_digest(stored)
+                if name in failed and failed[name].digest == digest:
+                    self.unusable[name] = failed[name]
                 if name in before and before[name].digest == digest:
                     self.known[name] = before[name]
-                    continue
-                with suppress(CommandError):  # it has an option of a later version
-                    self.known[name] = Known(definition_of(msgspec.msgpack.decode(stored)), digest)
+                elif name not in self.unusable:
+                    self._read(name, stored, digest)
         for name in [name for name in self.indexers if self.known.get(name) is not before[name]]:
             self.indexers.pop(name).stop(error(no_index(name)))
         self.given_up = {name: one for name, one in self.given_up.items() if self.known.get(name) is one}
         self._start_indexers()
+
+    def _read(self, name: bytes, stored: bytes, digest: bytes) -> None:
+        try:
+            self.known[name] = Known(definition_of(msgspec.msgpack.decode(stored)), digest)
+        except Exception as failure:
+            self._note_unusable(name, digest, failure)
 
     def _start_indexers(self) -> None:
         coordinator = self.coordinator
         roster, store = coordinator.roster, coordinator.store
         if roster.settings.is_proxy or not (roster.types.can_index and coordinator.cluster.stored.is_read):
             return
-        for name in sorted(self.known.keys() - self.indexers.keys() - self.given_up.keys()):
-            definition = self.known[name].definition
-            self.indexers[name] = indexer = Indexer(
-                coordinator, definition, self._mark_turn, self._check_memory, self._recover
-            )
+        for name in sorted(
+            self.known.keys() - self.indexers.keys() - self.given_up.keys() - self.unusable.keys()
+        ):
+            known = self.known[name]
+            try:
+                self.indexers[name] = indexer = Indexer(
+                    coordinator, known.definition, self._mark_turn, self._check_memory, self._recover
+                )
+            except Exception as failure:
+                self._note_unusable(name, known.digest, failure)
+                continue
             if not roster.has_served:
                 self._recover(indexer)
         store.watched.indexes = self if self.indexers else None
@@ -203,7 +269,9 @@ class Indexes:
 
     def _serve(self, asked: AskIndex, answer: Answer) -> None:
         known, indexer = self.known.get(asked.index), self.indexers.get(asked.index)
-        if known is None or known.digest != asked.digest:
+        if asked.index in self.unusable and self.unusable[asked.index].digest == asked.digest:
+            answer(error(self.why_unusable(asked.index)))
+        elif known is None or known.digest != asked.digest:
             is_newer = self.shared.newest(INDEX + asked.index) > unpack(asked.stamp)
             answer(error(no_index(asked.index)) if is_newer else None)
         elif asked.index in self.given_up:

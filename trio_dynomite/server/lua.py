@@ -178,7 +178,7 @@ def share_data(
 
 
 def _drop_indexes(server: Server, level: Level, done: Callable[[bytes], None]) -> None:
-    if server.indexes.known:
+    if server.indexes.names:
         share(server, [(FLUSH + INDEX, b"")], lambda: done(confirmed(server.coordinator, level, OK)))
     else:
         done(OK)

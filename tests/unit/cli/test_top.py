@@ -151,3 +151,13 @@ def test_top_with_json_prints_documents_until_it_is_interrupted() -> None:
             assert json.loads(process.stdout.readline())["cluster"]["name"] == "shop"
             process.send_signal(2)
             assert (process.wait(10), process.stderr.read()) == (130, b"")
+
+
+def test_top_shows_the_texts_of_a_problem_without_obeying_them() -> None:
+    texts = dict.fromkeys(("text", "detail", "advice", "command"), "\x1b[2J")
+    problem = {"kind": "job_fails", "severity": "warning", "nodes": ["n1"], "since": None, **texts}
+    told = document(node("n1"), problems=[problem])
+    for view in (View(), View(marked="n1", is_open=True)):
+        seen = "".join(screen(told, view, 80, 24, PLAIN))
+        assert seen.isprintable()
+        assert r"\x1b[2J" in seen

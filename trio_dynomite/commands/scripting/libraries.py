@@ -12,6 +12,7 @@ from trio_dynomite.commands.scripting.machine import MachineOwner, ScriptError
 from trio_dynomite.commands.scripting.shebang import FLAGS, is_name, library_name
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import text_of
+from trio_dynomite.wording import reason_of
 
 LOAD_S = 0.5
 """The time that the code of a library has to register its functions."""
@@ -99,8 +100,8 @@ class Libraries(MachineOwner):
             return
         try:
             library = evolve(self._load(name, code, library_name(code)[1]), stamp=stamp)
-        except CommandError as refusal:
-            library = Library(name, code, (), stamp, str(refusal).removeprefix("ERR "))
+        except Exception as failure:  # it is stored, so it would end every start
+            library = Library(name, code, (), stamp, reason_of(failure).removeprefix("ERR "))
         self.by_name[name] = library
         for function in library.functions:
             self.machine.keep_function(function.number, function.key)

@@ -122,6 +122,7 @@ class Eviction:
 
     def __attrs_post_init__(self) -> None:
         self.remote_reads = RemoteReads(self.keyspace, self.turn, self.table, self.broadcasts)
+        self.garbage.roster.own.flags |= int(Ability.EVICTS)
         if isinstance(self.store, NativeStore):
             self.garbage.roster.own.flags |= int(Ability.SMALL_KEYS)
 

@@ -27,7 +27,7 @@ from trio_dynomite.data.effect import pack_record
 from trio_dynomite.data.excerpts import Extent
 from trio_dynomite.data.uses import Use
 from trio_dynomite.errors import CommandError
-from trio_dynomite.protocol.replies import NULL, NULL_ARRAY, OK, array, bulk, error, integer
+from trio_dynomite.protocol.replies import NULL, NULL_ARRAY, OK, ONE, ZERO, array, bulk, error, integer
 from trio_dynomite.storage.undo import Undo
 from trio_dynomite.topology.partitioner import SLOT_COUNT
 
@@ -235,6 +235,16 @@ def _drop(ks: Any, args: list[bytes]) -> bytes:
     return OK
 
 
+def _evict(ks: Any, args: list[bytes]) -> bytes:
+    key = args[1]
+    if ks.kind(key) is None or (args[2] == VOLATILE and not ks.expires_ms(key)):
+        return ZERO
+    ks.delete(key)
+    if ks.wants_events:
+        ks.event("evicted", key)
+    return ONE
+
+
 def pack_transaction(watched: list[tuple[bytes, int]], commands: list[bytes | list[bytes]]) -> bytes:
     """Pack a transaction: the watched keys, then commands, or the replies that are known already."""
     return _encode([watched, commands])
@@ -344,6 +354,9 @@ IN = _spec("\0in", "write", _in_database, keys_of=_names_within)
 """Arguments: the number of a database, then the command that runs a script, with its original keys."""
 DROP = _spec("\0drop", "write", _drop, first=1, last=-1)
 """Delete keys without events, because their whole database is deleted."""
+EVICT = _spec("\0evict", "write", _evict, first=1, last=1)
+"""Arguments: a key that a replica has no room for, and whether it must have an expiry time."""
+VOLATILE, ANY_KEY = b"volatile", b"any"
 COMPARE = _spec("\0compare", "readonly", _probe, first=1, last=-1, routing=Routing.SCATTER)
 """Like PROBE, for keys of any replica sets."""
 SPAN = _spec("\0span", "write", None)
@@ -359,8 +372,9 @@ AWAIT = _spec("\0await", "write", _await, first=1, last=1)
 """Blocks until its key is a list."""
 
 _SPECS = (VERSIONS, RECORDS, OWNED, PROBE, TRANSACTION, AS, IN, DROP, COMPARE, SPAN, TRY, TRY_READING, AWAIT)
+_MORE = (KINDS, NEAR, WITH_DIGEST, DIGEST, MOVE, EVICT, *MEMCACHED_SPECS)
 INTERNAL: Mapping[bytes, CommandSpec] = MappingProxyType(
-    {spec.name.encode(): spec for spec in (*_SPECS, KINDS, NEAR, WITH_DIGEST, DIGEST, MOVE, *MEMCACHED_SPECS)}
+    {spec.name.encode(): spec for spec in (*_SPECS, *_MORE)}
 )
 
 

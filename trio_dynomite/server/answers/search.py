@@ -11,9 +11,9 @@ from trio_dynomite.access.touched import READ, WRITE
 from trio_dynomite.commands.refusals import quoted
 from trio_dynomite.commands.scripting.shared import INDEX
 from trio_dynomite.commands.table import lookup
-from trio_dynomite.coordinator.limits.eviction import OOM
 from trio_dynomite.errors import CommandError
-from trio_dynomite.protocol.replies import OK, bulk, set_of
+from trio_dynomite.protocol.calls import CheckIndex
+from trio_dynomite.protocol.replies import OK, bulk, error, set_of
 from trio_dynomite.search.creating import definition_of
 from trio_dynomite.search.indexes import no_index
 from trio_dynomite.search.searching import Asking
@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from trio_dynomite.server.session import Session
 
 _INDEXES_MAX = 1000
+_EXISTS = "Index already exists"
 _UNKNOWN = {"ft.info": "Unknown index name", "ft.dropindex": "Unknown Index name"}
 """The errors of RediSearch 2. Redis 8 has other words, which Redis OM for Node.js does not know."""
 
@@ -35,19 +36,25 @@ def create(session: Session, args: list[bytes]) -> bytes | None:
     _check(session)
     if session.state.database:
         raise CommandError("Cannot create index on db != 0")
-    known = session.server.indexes.known
-    if args[1] in known:
-        raise CommandError("Index already exists")
+    indexes, words = session.server.indexes, [b"FT.CREATE", *args[1:]]
+    if args[1] in indexes.names:
+        raise CommandError(_EXISTS)
     definition_of(args)
-    if len(known) >= _INDEXES_MAX:
+    if len(indexes.names) >= _INDEXES_MAX:
         raise CommandError(f"ERR a cluster can have {_INDEXES_MAX} indexes; drop one first")
-    coordinator = session.server.coordinator
-    if coordinator.disk.makes_no_room() or coordinator.eviction.refuses_writes:
-        coordinator.counters.out_of_memory += 1
-        raise CommandError(OOM)
-    return reply_of(
-        session.connection, partial(_define, session, args[1], [b"FT.CREATE", *args[1:]]), stalls=True
-    )
+    if refusal := indexes.refusal(words):
+        return refusal
+
+    def checked(done: Callable[[bytes], None], refusals: list[bytes]) -> None:
+        if args[1] in indexes.names:  # another client was quicker
+            done(error(_EXISTS))
+        elif any(refusals):
+            done(max(refusals))
+        else:
+            _define(session, args[1], words, done)
+
+    ask = partial(session.server.coordinator.broadcasts.send_all, CheckIndex(words))
+    return reply_of(session.connection, lambda done: ask(partial(checked, done)), stalls=True)
 
 
 def search(session: Session, args: list[bytes]) -> bytes | None:
@@ -67,7 +74,7 @@ def info(session: Session, args: list[bytes]) -> bytes | None:
 def list_(session: Session, args: list[bytes]) -> bytes:
     """FT._LIST"""
     _check(session)
-    names = sorted(session.server.indexes.known)
+    names = sorted(session.server.indexes.names)
     return set_of([bulk(name) for name in names], session.connection.resp)
 
 
@@ -77,11 +84,9 @@ def drop(session: Session, args: list[bytes]) -> bytes | None:
     if options not in ([], [b"DD"]):
         raise CommandError(f"ERR FT.DROPINDEX has no option '{quoted(b' '.join(args[2:]))}'")
     _check_current(session)
-    asking = _asking(session, args)
-    writable, prefixes = (
-        _patterns(session, args, WRITE),
-        session.server.indexes.known[args[1]].definition.prefixes,
-    )
+    _check_name(session, args)
+    writable, known = _patterns(session, args, WRITE), session.server.indexes.known.get(args[1])
+    prefixes = (b"",) if known is None else known.definition.prefixes  # an unreadable one may have any key
     if writable is not None and not all([_covers(writable, prefix) for prefix in prefixes]):
         raise CommandError(
             "NOPERM dropping an index needs the permission to write all keys with its prefixes"
@@ -89,6 +94,7 @@ def drop(session: Session, args: list[bytes]) -> bytes | None:
     if not options:
         return reply_of(session.connection, partial(_define, session, args[1], None), stalls=True)
     _check(session)
+    asking = _asking(session, args)
     asking.readable = None
     return slow_ok(session.connection, lambda done: Dropping(session, asking, done).start())
 
@@ -118,12 +124,19 @@ def _check_current(session: Session) -> None:
         raise CommandError(outdated)
 
 
-def _asking(session: Session, args: list[bytes]) -> Asking:
-    connection, readable = session.connection, _patterns(session, args, READ)
+def _check_name(session: Session, args: list[bytes]) -> None:
+    indexes = session.server.indexes
     if session.state.database:
         raise CommandError("ERR indexes are in database 0; select that first")
-    if args[1] not in session.server.indexes.known:
+    if args[1] not in indexes.known and args[1] not in indexes.unusable:
         raise CommandError(_UNKNOWN.get(lookup(args).name) or no_index(args[1]))
+
+
+def _asking(session: Session, args: list[bytes]) -> Asking:
+    connection, readable = session.connection, _patterns(session, args, READ)
+    _check_name(session, args)
+    if args[1] not in session.server.indexes.known:
+        raise CommandError(session.server.indexes.why_unusable(args[1]))
     resp = libraries.resp_of_searches(session.state.library, connection.resp)
     return Asking(session.server.indexes, args[1], connection.read_level, resp, readable)
 

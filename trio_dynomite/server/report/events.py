@@ -10,7 +10,7 @@ from typing import Any
 import msgspec
 
 from trio_dynomite.logs import Record
-from trio_dynomite.wording import counted
+from trio_dynomite.wording import clean, counted
 
 INFO, WARNING = "info", "warning"
 _NEWEST = 30
@@ -58,7 +58,7 @@ def _event_of(own: str, record: Record) -> Event | None:
         return None
     if record.level not in (INFO, WARNING):
         level = record.level
-    return Event(round(record.time_s, 1), level, record.event, facts["node"], text)
+    return Event(round(record.time_s, 1), level, record.event, facts["node"], clean(text))
 
 
 def _down(facts: Facts) -> str:

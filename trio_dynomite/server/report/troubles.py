@@ -18,6 +18,7 @@ from trio_dynomite.data.databases import key_of
 from trio_dynomite.model import NodeState
 from trio_dynomite.storage.usage import NO_EVICTION
 from trio_dynomite.topology.steps import why_incomplete
+from trio_dynomite.wording import clean, shortened
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.roster import Roster
@@ -116,7 +117,11 @@ class Troubles:
             coordinator.turn.aside(f"checking {name}", partial(found.extend, check))
         found += _of_reason("job_fails", self.failing_jobs)
         self._since = {trouble.kind: self._since.get(trouble.kind, now) for trouble in found}
-        return [msgspec.structs.replace(trouble, since=self._since[trouble.kind]) for trouble in found]
+        # Clients choose parts of some reasons, and a frame or JSON takes no bytes that are no UTF-8.
+        return [
+            msgspec.structs.replace(one, since=self._since[one.kind], reason=clean(shortened(one.reason)))
+            for one in found
+        ]
 
     def _of_counters(self) -> Iterator[Trouble]:
         coordinator = self.server.coordinator
@@ -194,6 +199,9 @@ def _of_process(server: Checked) -> Iterator[Trouble]:
         yield Trouble("clock_off", figure=coordinator.cluster.clocks.beyond_ms / 1000)
     if failure := server.scripts.libraries.failure:
         yield Trouble("functions_missing", reason=failure)
+    if unusable := server.indexes.unusable:
+        reason = f"'{quoted(min(unusable))}': {unusable[min(unusable)].reason}"
+        yield Trouble("index_unusable", reason=reason, figure=len(unusable))
     if (ratio := server.statistics.history.failed_ratio) > FAILING_RATIO:
         yield Trouble("requests_fail", figure=ratio)
     if (days := server.certificate_days(coordinator.turn.present_ms / 1000)) < CERTIFICATE_DAYS:
