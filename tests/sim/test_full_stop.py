@@ -25,7 +25,7 @@ def values(cluster, node, level="DC_ONE"):
 
 
 def members(cluster, node):
-    return " ".join(sorted([one["name"] for one in cluster.status(node)["nodes"]]))
+    return " ".join(sorted(cluster.members(node)))
 
 
 def on_servers(nodes="a1 b1 c1", seeds="a1 b1", storage="synced-redis"):

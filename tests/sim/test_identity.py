@@ -16,7 +16,8 @@ def ids(cluster, nodes=""):
 
 
 def hosts(cluster, node):
-    return {one["name"]: one["host"] for one in cluster.status(node)["nodes"]}
+    status = cluster.status(node)
+    return {one["name"]: one["host"] for one in status["nodes"]} | dict.fromkeys(status["cluster"]["removed"])
 
 
 def members(cluster, node):

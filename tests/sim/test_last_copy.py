@@ -21,7 +21,7 @@ def lose(cluster: SimCluster, nodes: str) -> None:
 
 
 def members(cluster: SimCluster) -> list[str]:
-    return [node["name"] for node in cluster.status("a1")["nodes"]]
+    return cluster.members("a1")
 
 
 def test_the_only_replica_is_forgotten_only_by_force() -> None:

@@ -8,7 +8,7 @@ KEYS = [f"key:{number}" for number in range(20)]
 
 
 def members(cluster):
-    return " ".join([node["name"] for node in cluster.status("b1")["nodes"]])
+    return " ".join(cluster.members("b1"))
 
 
 @pytest.mark.thorough

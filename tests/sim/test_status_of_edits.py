@@ -95,6 +95,23 @@ def test_nobody_is_told_to_start_a_removed_node():
     assert "Start" not in str(cluster.status("a1")["problems"])
 
 
+@pytest.mark.usefixtures("few_slots")
+def test_a_removed_node_leaves_status_when_it_stops_although_the_others_restart():
+    cluster = SimCluster.started("a1 a2 b1 c1", seeds="a1 b1 c1", storage="disk")
+    assert "error" not in cluster.admin("a1", "/api/plan", remove="a2")
+    cluster.wait(1)
+    cluster.wait_settled()
+    for _ in range(3):  # each restart puts off the vote that forgets it
+        cluster.stop()
+        cluster.start("a1 b1 c1")
+        cluster.wait(1.5)
+        status = cluster.status("a1")
+        assert [node["name"] for node in status["nodes"]] == ["a1", "b1", "c1"]
+        assert status["cluster"]["removed"] == ["a2"]
+    cluster.wait(10)
+    assert cluster.members("a1") == ["a1", "b1", "c1"]
+
+
 def test_a_dead_node_that_is_being_replaced_need_not_be_started():
     cluster = SimCluster.started("a1 b1 c1 c3")
     cluster.kill("c1")

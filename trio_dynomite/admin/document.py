@@ -37,7 +37,16 @@ def cluster_of(server: Server) -> dict[str, Any]:
         "ring": f"{ring.digest:016x}",
         "is_agreed": all([peer.reported.has_same_ring for peer in peers if peer.is_open]),
         "backup_destination": server.settings.backup.destination,
+        "removed": removed_of(server.coordinator),
     }
+
+
+def removed_of(coordinator: Coordinator) -> list[str]:
+    """The members that own nothing, have stopped, and only wait to be forgotten.
+
+    That takes a vote after some quiet seconds, which restarts of the others put off."""
+    idle = [name for name, peer in coordinator.roster.peers.items() if not (peer.is_up or peer.node.tokens)]
+    return sorted(filter(coordinator.cluster.members.epochs.is_unneeded, idle))
 
 
 def homes_of(coordinator: Coordinator) -> dict[str, Any]:
@@ -70,7 +79,7 @@ def nodes_of(
     datacenters: list[dict[str, Any]],
     owned: Mapping[str, float],
 ) -> list[dict[str, Any]]:
-    """Every member; this node's datacenter first.
+    """Every member but those of `removed_of`; this node's datacenter first.
 
     `reports` are the current ones among `heard`. `owned`: the part of its keys that each has."""
     ring, own = server.coordinator.table.ring, server.coordinator.node.datacenter
@@ -78,8 +87,10 @@ def nodes_of(
     lags: dict[str, float] = {}
     for one in [one for report in reports.values() for one in report.peers or ()]:
         lags[one.peer] = max(lags.get(one.peer, 0.0), round(one.lag_s, 1))
+    removed = removed_of(server.coordinator)
     members = sorted(
-        ring.nodes.values(), key=lambda node: (node.datacenter != own, node.datacenter, node.rack, node.name)
+        [node for node in ring.nodes.values() if node.name not in removed],
+        key=lambda node: (node.datacenter != own, node.datacenter, node.rack, node.name),
     )
     return [
         {

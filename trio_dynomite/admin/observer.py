@@ -114,7 +114,6 @@ class Observer:
             has_storage_servers=any([settings.engine_of(node) in kinds.SERVED for node in settings.nodes]),
             follows_files=moves.from_file.decides,
             leaving=frozenset([*moves.from_file.leaving, *[one.name for one in shares if one.is_leaving]]),
-            unneeded=frozenset(filter(moves.members.epochs.is_unneeded, peers)),
             hanging=frozenset([name for name, peer in peers.items() if peer.presence.hangs]),
             former_homes=frozenset(routing.homing.former_homes if routing.awaited else ()),
             platform=self.platform,

@@ -86,8 +86,6 @@ class Settings:
     """The files give the ring, and not the planner."""
     leaving: frozenset[str] = frozenset()
     """The nodes that the cluster map or an edited file is removing."""
-    unneeded: frozenset[str] = frozenset()
-    """The members without a share that are forgotten soon after they stop."""
     hanging: frozenset[str] = frozenset()
     """The nodes that have fallen silent without closing their ports, so that they may still run."""
     former_homes: frozenset[str] = frozenset()
@@ -313,7 +311,7 @@ def _unreachable(
 ) -> Iterator[Problem]:
     refusing = _refusing(document, troubles)
     racks: dict[tuple[str, str], list[Mapping[str, Any]]] = {}
-    for node in [node for node in document["nodes"] if node["name"] not in settings.unneeded]:
+    for node in document["nodes"]:
         racks.setdefault((node["datacenter"], node["rack"]), []).append(node)
     for (datacenter, rack), nodes in racks.items():
         downs = [node for node in nodes if node["liveness"] == "down" and node["name"] not in refusing]

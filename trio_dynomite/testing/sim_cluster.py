@@ -458,6 +458,11 @@ class SimCluster:
         """What `status --json` prints when it asks this node. It takes a moment."""
         return sim_admin.run(self._node(node), sim_admin.observer_of(self._node(node)).document, REPLY_S)
 
+    def members(self, node: str) -> list[str]:
+        """The nodes that `status` lists, and the removed ones that are not forgotten yet."""
+        status = self.status(node)
+        return [*[one["name"] for one in status["nodes"]], *status["cluster"]["removed"]]
+
     def problems(self, node: str) -> dict[str, str]:
         """The texts of each kind of problem in `status`, with "; " between them."""
         texts: dict[str, list[str]] = {}

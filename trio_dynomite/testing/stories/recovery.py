@@ -6,6 +6,7 @@ It may need an operator only if most replicas of a range have lost data. `status
 from collections import Counter
 from contextlib import suppress
 from math import inf
+from typing import Any
 
 from trio_dynomite.cluster.bootstrap.creation import FORMER_SEEDS
 from trio_dynomite.cluster.bootstrap.recognition import GIVEN_UP
@@ -247,7 +248,7 @@ def _why_not_recovered(stage: Stage) -> str:
     return next(filter(None, errors), "")
 
 
-def _why_other_members(stage: Stage, status: dict[str, list[dict[str, object]]]) -> str:
+def _why_other_members(stage: Stage, status: dict[str, Any]) -> str:
     """Stop the nodes that have left, and compare the others with those that the cluster knows."""
     owners = {node["name"] for node in status["nodes"] if node["owned_ratio"]}
     for name in [name for name in stage.members if name in stage.leaving and name not in owners]:
@@ -255,6 +256,8 @@ def _why_other_members(stage: Stage, status: dict[str, list[dict[str, object]]])
         stage.members.remove(name)
     known = {node["name"]: node["host"] for node in status["nodes"]}
     members = {name: stage.strangers.host_of(name) for name in stage.members}
+    if removed := status["cluster"]["removed"]:
+        return f"{removed} are not forgotten"
     return "" if known == members else f"the members are {members}, but status lists {known}"
 
 

@@ -95,8 +95,8 @@ def expect_no_log(stage: Stage, name: Node, event: Event) -> None:
 
 
 def expect_members(stage: Stage, name: Node, *members: Node) -> None:
-    """`status` lists these nodes, and no others."""
-    known = [node["name"] for node in stage.cluster.status(*running(stage, [name]))["nodes"]]
+    """`status --json` names these nodes, and no others."""
+    known = stage.cluster.members(*running(stage, [name]))
     _expect(sorted(known) == sorted(members), f"{name} knows {known}")
 
 

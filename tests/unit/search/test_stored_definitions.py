@@ -8,7 +8,7 @@ from trio_dynomite.commands.scripting.machine import Machine
 from trio_dynomite.search import creating, words
 from trio_dynomite.testing.sim_cluster import SimCluster
 
-pytestmark = pytest.mark.usefixtures("few_slots")
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("few_slots")]
 
 SCHEMAS = {
     "Stemmer": "words TEXT",
