@@ -3,13 +3,14 @@
 `*` matches any bytes, `?` one byte, `[a-c]` and `[^abc]` one byte of a set; a backslash escapes the next
 byte. The usual patterns are simple comparisons. Any other becomes a regular expression, which costs far more
 to make. There, everything between two stars is an atomic group that takes the first match, so matching never
-backtracks over a star. It still takes up to the length of the pattern for each byte of the text, as in Redis,
-so the length of patterns is limited.
+backtracks over a star. It still takes up to the length of such a piece for each byte of the text, as in
+Redis. So with a long piece, an automaton takes each byte once instead.
 """
 
 import re
 from collections.abc import Callable
 from functools import lru_cache, partial
+from itertools import accumulate
 from operator import eq, methodcaller
 
 from trio_dynomite.errors import CommandError
@@ -20,6 +21,7 @@ Glob = Callable[[bytes], object]
 PATTERN_MAX = 8192
 """The bytes of a client's pattern. To compile one takes some microseconds for each byte."""
 _NEVER = b"(?!)"
+_LONG_PIECE = 64
 _STARS_MAX = 1000
 """With more stars, Redis gives up and matches nothing."""
 _LITERAL = re.compile(rb"(?:[^*?[\\]|\\.)*", re.DOTALL)
@@ -39,7 +41,7 @@ def compile_glob(pattern: bytes, *, ignore_case: bool = False) -> Glob:
     """Return the check for `pattern`."""
     simple = _comparison(pattern.lower() if ignore_case else pattern)
     if simple is None:
-        return _expression(pattern, ignore_case=ignore_case).fullmatch
+        return _general(pattern, ignore_case=ignore_case)
     return (lambda text: simple(text.lower())) if ignore_case else simple
 
 
@@ -60,6 +62,36 @@ def _comparison(pattern: bytes) -> Glob | None:
         case [b"", middle, b""]:
             return methodcaller("__contains__", middle)
     return None
+
+
+def _general(pattern: bytes, *, ignore_case: bool) -> Glob:
+    pieces = _split(pattern) if len(pattern) > _LONG_PIECE else []
+    if len(pieces) - 1 <= _STARS_MAX and any([len(piece) > _LONG_PIECE for piece in pieces[1:]]):
+        return _automaton(pieces, ignore_case=ignore_case)
+    return _expression(pattern, ignore_case=ignore_case).fullmatch
+
+
+def _automaton(pieces: list[list[bytes]], *, ignore_case: bool) -> Glob:
+    """Return a check in which bit n of a number says that the first n atoms can have matched the text so far.
+
+    Source: Baeza-Yates and Gonnet, "A new approach to text searching", 1992."""
+    places: dict[bytes, int] = {}
+    atoms = [atom for piece in pieces for atom in piece]
+    for at, atom in enumerate(atoms, 1):
+        places[atom] = places.get(atom, 0) | 1 << at
+    takes = [0] * 256
+    for atom, bits in places.items():
+        for byte in re.findall(atom, bytes(range(256)), re.DOTALL | (re.IGNORECASE if ignore_case else 0)):
+            takes[byte[0]] |= bits
+    stars = sum({1 << at for at in accumulate(map(len, pieces[:-1]))})
+
+    def check(text: bytes) -> int:
+        state = 1
+        for byte in text if len(text) >= len(atoms) else ():
+            state = state << 1 & takes[byte] | state & stars
+        return state >> len(atoms)
+
+    return check
 
 
 def _expression(pattern: bytes, *, ignore_case: bool) -> re.Pattern[bytes]:

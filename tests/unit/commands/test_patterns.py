@@ -68,3 +68,19 @@ def test_glob_fast_paths_agree_with_the_regular_expression(ignore_case: bool) ->
         expression = patterns._expression(pattern, ignore_case=ignore_case)
         found = [text for text in texts if matches(pattern, text, ignore_case=ignore_case)]
         assert found == list(filter(expression.fullmatch, texts)), pattern
+
+
+@pytest.mark.parametrize("ignore_case", [False, True])
+def test_the_automaton_agrees_with_the_regular_expression(ignore_case: bool) -> None:
+    texts = [bytes(text) for size in range(5) for text in product(b"aB\n", repeat=size)]
+    for parts in product([b"", b"*", b"a", b"?", b"[^b]", b"[]"], repeat=4):
+        pattern = b"".join(parts)
+        expression = patterns._expression(pattern, ignore_case=ignore_case)
+        automaton = patterns._automaton(patterns._split(pattern), ignore_case=ignore_case)
+        assert list(filter(automaton, texts)) == list(filter(expression.fullmatch, texts)), pattern
+
+
+def test_a_long_piece_is_found_in_a_long_text() -> None:
+    pattern = b"*" + b"a?" * 2000 + b"b*"
+    assert not matches(pattern, b"a" * 100_000)
+    assert matches(pattern, b"a" * 100_000 + b"ba")
