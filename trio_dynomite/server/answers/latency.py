@@ -116,7 +116,7 @@ def latency_histogram(session: Session, args: list[bytes]) -> bytes:
 
 def _named(words: list[bytes]) -> list[str]:
     """Return the requested commands; a container includes all of its subcommands."""
-    specs = [spec for word in words if (spec := named(word)) is not None]
+    specs = [spec for word in dict.fromkeys(map(bytes.lower, words)) if (spec := named(word)) is not None]
     names = [
         name
         for spec in specs

@@ -59,13 +59,18 @@ def parse_filters(server: Server, words: list[bytes], *, skips_me: bool = False)
         elif make is None or not values or (option[:4] == b"NOT-" and option[4:] in _WITHOUT_NOT):
             raise CommandError(SYNTAX)
         else:
-            given = ids.get(option, [])
-            given += values
-            keeps = make(server, given)
-            filters.by_option[option] = _negated(keeps) if option[:4] == b"NOT-" else keeps
+            _add(filters, option, make(server, values))
+            ids.get(option, []).extend(values)
         at += 1 + len(values)
+    for option, values in ids.items():
+        if values:
+            _add(filters, option, _by_id(server, values))
     filters.ids = {*map(int, ids[b"ID"])}
     return filters
+
+
+def _add(filters: Filters, option: bytes, keeps: Filter) -> None:
+    filters.by_option[option] = _negated(keeps) if option[:4] == b"NOT-" else keeps
 
 
 def _negated(keeps: Filter) -> Filter:

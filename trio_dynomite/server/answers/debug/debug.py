@@ -180,9 +180,11 @@ def _object(session: Session, args: list[bytes]) -> bytes | None:
 
 def _digest_value(session: Session, args: list[bytes]) -> bytes | None:
     def finish(replies: list[bytes]) -> bytes:
-        return array([simple(_digest_of(dumped)) for dumped in replies])
+        digests = dict(zip(keys, map(_digest_of, replies), strict=True))
+        return array([simple(digests[key]) for key in args[2:]])
 
-    return _asked_of_keys(session, [[b"DUMP", key] for key in args[2:]], finish)
+    keys = dict.fromkeys(args[2:])
+    return _asked_of_keys(session, [[b"DUMP", key] for key in keys], finish)
 
 
 def _digest_of(dumped: bytes) -> str:
