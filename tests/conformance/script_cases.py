@@ -271,6 +271,13 @@ return python
 return string.rep()
 return string.rep(nil, 1)
 return ('x'):rep({})
+return ('x'):find({})
+return ('x'):match('(')
+return ('x'):gsub('x', true)
+return ('x'):gsub('x', function() error('inner') end)
+local found = ('x'):find('x', {}) return found
+return string.upper({})
+return string.lower()
 return ('x'):bad()
 return string.format('%d', 'x')
 return string.format('%y', 1)

@@ -25,6 +25,7 @@ cdef extern from "<dlfcn.h>" nogil:
 
 cdef enum:
     TEXT_BYTES = 1 << 18  # longer texts are left to Lua, which checks the script's time
+    ARGUMENT_BYTES = 1 << 24  # a longer command is left to Lua, which checks its size
     DEEPEST = 32
     PACKED_DEEPEST = 16  # cmsgpack writes deeper tables as nil
     NULL_AT = 2  # the place of cjson.null among the arguments
@@ -127,15 +128,18 @@ cdef int _command(void* state) noexcept nogil:
     """Run a command. Return true and its value, or false and a reply that Lua must read."""
     cdef void* bridge = lua.touserdata(state, FIRST_UPVALUE)
     cdef int count = lua.gettop(state), at, kind
-    cdef size_t size = 0
+    cdef size_t size = 0, total = 0
     cdef double number
     for at in range(1, count + 1):
         kind = lua.type(state, at)
-        if kind != STRING:
+        if kind == STRING:
+            lua.tolstring(state, at, &size)
+            total += size
+        else:
             number = lua.tonumber(state, at) if kind == NUMBER else 0.5
             if number != floor(number) or fabs(number) > EXACT_MAX:
                 return 0
-    cdef const char* reply = _send(bridge, state, count, &size) if count else NULL
+    cdef const char* reply = _send(bridge, state, count, &size) if count and total <= ARGUMENT_BYTES else NULL
     if reply == NULL:
         return 0
     lua.settop(state, 0)

@@ -14,7 +14,7 @@ from trio_dynomite.commands.keyspace import Keyspace
 from trio_dynomite.commands.numeric import integer_argument, parse_int64
 from trio_dynomite.commands.scripting.calls import Calls, MustStop
 from trio_dynomite.commands.scripting.libraries import Libraries
-from trio_dynomite.commands.scripting.machine import Machine, MakeBridge
+from trio_dynomite.commands.scripting.machine import Growth, Machine, MakeBridge
 from trio_dynomite.commands.scripting.scripts import NO_SCRIPT, Script, Scripts
 from trio_dynomite.commands.scripting.shared import (
     FLUSH,
@@ -87,6 +87,8 @@ class ScriptHost:
     """See `Machine.quick_clock`."""
     memory_max: int = 256 << 20
     """The maximum memory of all scripts, and of all functions, in bytes."""
+    growth: Growth | None = None
+    """Set by a real process."""
     sources_max: int = 64 << 20
     """The maximum size of all sources that stay until a flush. Beyond it, loading fails."""
     time_max_s: float = 5.0
@@ -282,6 +284,7 @@ class ScriptHost:
             may_run=self._may_run,
             is_futile=lambda seconds: self.is_futile is not None and self.is_futile(seconds),
             make_bridge=self.make_bridge,
+            growth=lambda: self.growth,
         )
 
     def _may_run(self, args: list[bytes]) -> bool | None:

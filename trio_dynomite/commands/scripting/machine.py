@@ -9,6 +9,10 @@ an object of Python. The native core adds C functions for the usual cases of `re
 while values pass between the languages would jump over Python's frames and crash the process. So beyond half
 of the limit, the limit is suspended for such calls, and Lua restores it (`box.limit`).
 
+What a script writes or publishes stays in the node's memory until it ends, and is then copied for storage and
+replicas. Any command can cause that, so a script that runs for long is also stopped if the process grows too
+much (`Growth`).
+
 **Time.** Lua checks the clock every two thousand instructions (`lua/machine.lua`). These can hold a hundred
 slow commands, so it is also checked before a command if the last check was a while ago.
 """
@@ -19,7 +23,7 @@ from typing import Any
 
 import hiredis
 import lupa.lua51 as lupa
-from attrs import define, field, setters
+from attrs import define, field, frozen, setters
 
 from trio_dynomite.commands.scripting.bytecode import keep_callers
 from trio_dynomite.commands.scripting.sources import PLACE, SOURCES
@@ -30,6 +34,7 @@ MEMORY_LEAST = 1 << 20
 
 _NO_LIMIT = 1 << 60
 _TOO_SLOW = "ERR Script ran for too long and was stopped."
+_NO_MEMORY = b"-ERR Error running script, not enough memory\r\n"
 _LOOK_S = 0.02
 _FEW = 100
 """Up to this number, arguments are passed one by one; more are passed in a table."""
@@ -66,6 +71,15 @@ def _no_call(args: list[bytes], resp: int) -> bytes:
     raise AssertionError("no script is running")
 
 
+@frozen
+class Growth:
+    """How much a process may grow during one script, beside the memory of Lua."""
+
+    most: int
+    read: Callable[[], int]
+    """Returns the bytes of the process."""
+
+
 @define(on_setattr=setters.NO_OP)  # attributes are set for every script, and checked once
 class Machine:
     """One Lua state with the sandbox."""
@@ -89,6 +103,7 @@ class Machine:
     quick_clock: Callable[[], float] = lambda: 0.0
     """Like `clock`, but cheap enough to read for each command."""
     make_bridge: MakeBridge | None = None
+    growth: Callable[[], Growth | None] = lambda: None
     was_stopped: bool = field(init=False, default=False)
     """Whether the last run was stopped: by its time, by its memory, or by a call."""
     _is_overdue: bool = field(init=False, default=False)
@@ -105,6 +120,10 @@ class Machine:
     """How long this run may take."""
     _started_s: float | None = field(init=False, default=None)
     """The `clock` at the first check of this run."""
+    _first_bytes: int | None = field(init=False, default=None)
+    """The memory outside of Lua when this run was first weighed."""
+    _weighed_s: float = field(init=False, default=0.0)
+    _has_grown: bool = field(init=False, default=False)
     _look_s: float = field(init=False, default=0.0)
     """The `quick_clock` after which a command causes a check, also the first of a later run."""
 
@@ -137,7 +156,7 @@ class Machine:
     def _make_box(self) -> Any:
         box = self._lua.table()
         box.SOURCE, box.TOO_SLOW = PLACE, _TOO_SLOW.encode()
-        box.is_eval = self.is_eval
+        box.is_eval, box.memory_max = self.is_eval, self.memory_max
         box.limit, box.clock, box.is_late = self._limit, self.clock, self._is_late
         box.send, box.send_many, box.set_resp = self._send, self._send_many, self._set_resp
         box.sha1hex, box.log, box.acl_check = self._sha1hex, self._log, self._acl_check
@@ -182,10 +201,12 @@ class Machine:
             # A stop that had no memory to end in would interrupt all later calls. Only `watched` ends it.
             self._lift()
             self._box.watched(None, None, seconds, None)
-            reply, self.was_stopped = b"-ERR Error running script, not enough memory\r\n", True
+            reply, self.was_stopped = _NO_MEMORY, True
         finally:
             self._limit()
             self._call = _no_call
+        if self._has_grown:
+            self._has_grown, reply = False, _NO_MEMORY if self.was_stopped else reply
         if self.was_stopped and b"not enough memory" in reply:
             self._collect()
         if self._failure is not None:
@@ -303,9 +324,19 @@ class Machine:
         now_s = self.clock()
         self._look_s = self.quick_clock() + _LOOK_S
         if self._started_s is None:
-            self._started_s = now_s
+            self._started_s, self._weighed_s, self._first_bytes, self._has_grown = now_s, now_s, None, False
+        elif now_s - self._weighed_s > _LOOK_S:
+            self._weighed_s, self._has_grown = now_s, self._has_grown_too_much()
         self._is_overdue = now_s - self._started_s > seconds
-        return self.is_futile(now_s - self._started_s) or self._is_overdue
+        return self.is_futile(now_s - self._started_s) or self._is_overdue or self._has_grown
+
+    def _has_grown_too_much(self) -> bool:
+        if (growth := self.growth()) is None:
+            return False
+        size = growth.read() - self.memory_used
+        if self._first_bytes is None:
+            self._first_bytes = size
+        return size - self._first_bytes > growth.most
 
     def _reply(self, args: list[bytes]) -> bytes:
         """Run a command."""

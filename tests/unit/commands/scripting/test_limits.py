@@ -5,6 +5,8 @@ from collections.abc import Callable
 
 import pytest
 
+from trio_dynomite.commands.scripting.machine import Growth
+
 from .conftest import Clock, Node
 
 SLOW = b"Script ran for too long and was stopped."
@@ -36,6 +38,8 @@ ENDLESS = [
     "table.insert({}, -2147483648, 1)",
     "while true do cjson.encode({1, 2, 3}) end",
     "string.find(('a'):rep(5000), '.-.-.-.-b')",
+    "local s = ('a'):rep(5000) s:find('.-.-.-.-b')",
+    "local s = ('a'):rep(5000) s:gsub('(.-).-.-.-b', '')",
     "string.match(('a'):rep(5000), '(.*)(.*)(.*)%1%2b')",
     "string.gsub(('a'):rep(5000), '(.-).-.-.-b', '')",
     "for _ in string.gmatch(('a'):rep(5000), '.*.*.*.*b') do end",
@@ -267,3 +271,31 @@ def test_a_long_repetition_has_every_copy(node: Node) -> None:
     for text, count in [(b"ab", 257), (b"abc", 4099), (b"xy" * 300, 1), (b"xy" * 300, 7.9), (b"a", 2050)]:
         wanted = text * int(count)
         assert node.ask("EVAL", script, "0", text, str(count)) == b"$%d\r\n%b\r\n" % (len(wanted), wanted)
+
+
+@pytest.mark.parametrize(
+    "call", ["s:upper()", "s:lower()", "s:reverse()", "s:find('xy')", "redis.sha1hex(s)"]
+)
+def test_the_time_is_checked_before_work_on_a_long_string(
+    make_node: Callable[..., Node], clock: Clock, call: str
+) -> None:
+    clock.step_s = 1.0
+    node = make_node(time_max_s=5.0)
+    assert SLOW in node.eval(f"local s = ('x'):rep(2 ^ 20 + 1) for i = 1, 8 do local _ = {call} end")
+
+
+def test_the_arguments_of_a_command_count_as_often_as_they_are_passed(make_node: Callable[..., Node]) -> None:
+    node = make_node(memory_max=32 << 20)
+    script = "local s, t = ('x'):rep(2 ^ 20), {} for i = 1, ARGV[1] do t[i] = s end"
+    script += " return redis.pcall('rpush', 'k', unpack(t))"
+    assert b"not enough memory" in node.eval(script, "33")
+    assert node.eval(script, "3") == b":3\r\n"
+
+
+def test_a_script_that_grows_the_process_is_undone(make_node: Callable[..., Node], clock: Clock) -> None:
+    clock.step_s = 0.03
+    node = make_node(growth=Growth(100 << 20, lambda: len(node.ks.list_at(b"k")) << 20), time_max_s=1000)
+    script = "for i = 1, ARGV[1] do redis.call('rpush', 'k', 'v') for _ = 1, 1000 do end end return 1"
+    assert node.eval(script, "1000") == b"-ERR Error running script, not enough memory\r\n"
+    assert node.ks.kind(b"k") is None
+    assert node.eval(script, "90") == node.eval(script, "90") == b":1\r\n"

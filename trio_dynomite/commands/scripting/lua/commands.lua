@@ -30,7 +30,7 @@ local function texts(...)
   if count == 0 then
     return nil, NO_ARGUMENT
   end
-  local arguments = {...}
+  local arguments, size = {...}, 0
   for i = 1, count do
     local argument = arguments[i]
     if type(argument) == 'number' then
@@ -38,6 +38,10 @@ local function texts(...)
     elseif type(argument) ~= 'string' then
       return nil, BAD_ARGUMENT
     end
+    size = size + #arguments[i]
+  end
+  if size > box.memory_max then  -- Lua has a repeated string once, but the node gets copies
+    box.check_memory('not enough memory')
   end
   return arguments, count
 end
@@ -141,6 +145,7 @@ function api.sha1hex(...)
   if select('#', ...) ~= 1 then
     error(problem('wrong number of arguments'))
   end
+  box.check_long(text)
   return ask(sha1hex, (type(text) == 'string' or type(text) == 'number') and tostring(text) or '')
 end
 

@@ -213,23 +213,66 @@ local function repeated(text, count)
     .. (rest > 2 and text or '')
 end
 
--- Lua's own function would copy nothing two billion times, without a check of the clock.
-local function string_rep(...)
-  local text, count = ...
-  if text == '' and tonumber(count) then
-    return ''
+-- A method, as in text:rep(3), is found through the metatable of strings. It must be guarded, too.
+box.string, box.methods = {}, {}
+for name, value in pairs(string) do
+  box.string[name], box.methods[name] = value, value
+end
+getmetatable('').__index = box.methods
+
+-- Like `passed`. The errors of a method do not count its string as an argument.
+local function passed_method(name, ok, ...)
+  if ok then
+    return ...
   end
-  if type(text) == 'string' and type(count) == 'number' and count >= 1 and count < 2 ^ 31 then
-    return repeated(text, floor(count))
+  local problem = ...
+  if type(problem) == 'string' then
+    problem = gsub(problem, '^(bad argument #)([2-9])', function(words, place) return words .. place - 1 end)
   end
-  return passed('rep', pcall(rep, ...))
+  raise_again(name, 4, problem)
 end
 
-box.string = {}
-for name, value in pairs(string) do
-  box.string[name] = value
+-- Replaces a function of strings in both forms. `make` gets what returns the results of pcall.
+function box.guard_string(name, make)
+  box.string[name], box.methods[name] = make(passed), make(passed_method)
 end
-box.string.rep = string_rep
+
+local LONG_TEXT = 2 ^ 20  -- bytes
+
+-- Checks the clock for work on a long text. The hook would let hundreds of such calls pass.
+function box.check_long(text)
+  if type(text) == 'string' and #text > LONG_TEXT then
+    box.check_time()
+  end
+  return text
+end
+
+-- Lua's own function would copy nothing two billion times, without a check of the clock.
+box.guard_string('rep', function(passed)
+  return function(...)
+    local text, count = ...
+    if text == '' and tonumber(count) then
+      return ''
+    end
+    if type(text) == 'string' and type(count) == 'number' and count >= 1 and count < 2 ^ 31 then
+      return box.check_long(repeated(text, floor(count)))
+    end
+    return passed('rep', pcall(rep, ...))
+  end
+end)
+
+for _, name in pairs {'lower', 'upper', 'reverse'} do
+  local own = string[name]
+  box.guard_string(name, function(passed)
+    return function(...)
+      if type((...)) == 'string' then
+        return own(box.check_long((...)))
+      end
+      return passed(name, pcall(own, ...))
+    end
+  end)
+end
+
 box.int = int
 
 ---- Other functions

@@ -11,12 +11,10 @@ local concat, error, pairs, pcall, tostring, type = table.concat, error, pairs, 
 local byte, find, gmatch, gsub, match, sub =
   string.byte, string.find, string.gmatch, string.gsub, string.match, string.sub
 local max, min = math.max, math.min
-local capture, captures, matcher, passed, run_at = box.capture, box.captures, box.matcher, box.passed, box.run_at
+local capture, captures, matcher, run_at = box.capture, box.captures, box.matcher, box.run_at
 
 local STEPS_MAX = 1e8     -- that Lua's own may need: some tenths of a second
 local COMPARED_MAX = 2e9  -- bytes that it may compare
-
-local strings = box.string
 
 -- Counts the choices in `pattern`: repetitions before other items, pairs, and repeated captures.
 local function choices(pattern)
@@ -34,6 +32,7 @@ local function is_heavy(text, pattern)
   if #pattern <= 6 and size <= 200 then
     return false
   end
+  box.check_long(text)
   local steps = max(size, 1)
   for i = 1, choices(pattern) do
     steps = steps * (size + i) / i
@@ -190,11 +189,13 @@ end)
 
 for name, own in pairs {find = find, match = match, gmatch = gmatch, gsub = gsub} do
   local careful = slow[name]
-  strings[name] = function(...)
-    if is_ours(...) then
-      return careful(...)
+  box.guard_string(name, function(passed)
+    return function(...)
+      if is_ours(...) then
+        return careful(...)
+      end
+      return passed(name, pcall(own, ...))
     end
-    return passed(name, pcall(own, ...))
-  end
+  end)
 end
-strings.gfind = strings.gmatch
+box.string.gfind, box.methods.gfind = box.string.gmatch, box.methods.gmatch
