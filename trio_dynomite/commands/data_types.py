@@ -43,6 +43,8 @@ class DataType[Value]:
     """Like `load`, for what only a value from another program needs. It returns the value to store."""
     comparable: Callable[[Value], object] = lambda value: value
     """Returns something whose `repr` is the same for values that an import should take for equal."""
+    elements: Callable[[int, list[Any]], int] = lambda version, fields: len(fields)
+    """Estimates how many objects `load` and `check` would make. Compressed fields may hide very many."""
     module: tuple[str, int] | None = None
     """The name and version of the Redis module that has these commands. Programs look for it."""
     _id: bytes = field(init=False)

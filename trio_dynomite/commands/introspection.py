@@ -12,6 +12,7 @@ from trio_dynomite.commands.key_places import has_keys, keys_with_flags
 from trio_dynomite.commands.patterns import compile_glob, pattern_argument
 from trio_dynomite.commands.reference import docs, key_specs, tips
 from trio_dynomite.commands.refusals import SYNTAX
+from trio_dynomite.commands.repeats import Repeats
 from trio_dynomite.commands.spec import Access, CommandSpec
 from trio_dynomite.commands.table import SPECS, find, named
 from trio_dynomite.errors import CommandError
@@ -123,8 +124,17 @@ def _spec_with_keys(args: list[bytes]) -> CommandSpec:
 def _info(names: list[bytes], resp: int) -> bytes:
     if not names:
         return array([command_info(spec, resp) for spec in SPECS.values()])
-    specs = [named(name) for name in names]
-    return array([NULL[resp] if spec is None else command_info(spec, resp) for spec in specs])
+    infos = _each_once([named(name) for name in names], lambda spec: command_info(spec, resp))
+    return array([info or NULL[resp] for info in infos])
+
+
+def _each_once(
+    specs: Sequence[CommandSpec | None], encode: Callable[[CommandSpec], bytes]
+) -> list[bytes | None]:
+    """Encode each spec, of which a request may name one many times. Raises CommandError."""
+    distinct = {spec.name: spec for spec in specs if spec is not None}
+    encoded = {name: encode(spec) for name, spec in distinct.items()}
+    return Repeats().values(["" if spec is None else spec.name for spec in specs], encoded.get)
 
 
 def _docs(names: list[bytes], resp: int) -> bytes:
@@ -154,8 +164,8 @@ _SIMPLE = frozenset(["flags", "doc_flags"])
 
 def command_docs(specs: Iterable[CommandSpec], resp: int) -> bytes:
     """The COMMAND DOCS reply for `specs`: a map from name to documentation."""
-    pairs = [(bulk(spec.name.encode()), encode_tree(docs(spec), resp)) for spec in specs]
-    return mapping(pairs, resp)
+    pairs = _each_once([*specs], lambda spec: bulk(spec.name.encode()) + encode_tree(docs(spec), resp))
+    return mapping([(pair, b"") for pair in pairs if pair], resp)
 
 
 def encode_tree(tree: Any, resp: int, key: str = "") -> bytes:

@@ -13,6 +13,8 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager
 from typing import Any, Protocol
 
+from trio_dynomite.commands.repeats import Repeats
+
 Pair = tuple[bytes, bytes]
 """A field and its value."""
 Scored = tuple[bytes, float]
@@ -381,6 +383,11 @@ class Keyspace(Protocol):
         Replicas repeat it.
         """
 
+    def set_range(self, key: bytes, size: int | None, offset: int, piece: bytes) -> None:
+        """Write a piece into the string at `key`, which has `size` bytes; None: it is absent.
+
+        A long gap before the piece takes no memory, unless a storage server has the string."""
+
     def put_built(self, key: bytes, value: bytes, expires_ms: int = 0, number: int = 0) -> None:
         """Like `put_item`, for a value that builds on the former one or on its absence, where `patch` cannot
         describe the change. A concurrent write of the key is then reported as a conflict."""
@@ -404,8 +411,11 @@ class Keyspace(Protocol):
     def touch(self, key: bytes) -> bool:
         """Reset the idle time of `key` and return whether it exists."""
 
-    def check_copy(self, count: int) -> None:
-        """Raise CommandError if one command may not copy so many elements."""
+    def repeats(self) -> Repeats:
+        """Return what counts the values that the running command uses again. It asks once."""
+
+    def check_copy(self, count: int, size: int) -> None:
+        """Raise CommandError if the running command may not copy so many elements, or so many bytes."""
 
     def copy(self, source: bytes, target: bytes) -> None:
         """Copy the existing `source` to `target`, with its type and expiry time."""

@@ -19,7 +19,7 @@ def elements(start: int, stop: int | None = None, step: int = 1) -> UsesOf:
 
 def each(use: Use, start: int = 1, stop: int | None = None) -> UsesOf:
     """The same use of each key among these arguments."""
-    return lambda args: [(key, use) for key in args[start:stop]]
+    return lambda args: [(key, use) for key in dict.fromkeys(args[start:stop])]
 
 
 def scan(bare: bytes) -> UsesOf:
@@ -49,13 +49,13 @@ def at_once(found: UsesOf, *, removes: bool = False) -> UsesOf:
 
 def union(keys: list[bytes]) -> list[tuple[bytes, Use]]:
     """All elements of each key."""
-    return [(key, Every()) for key in keys]
+    return [(key, Every()) for key in dict.fromkeys(keys)]
 
 
 def intersection(keys: list[bytes]) -> list[tuple[bytes, Use]]:
     """The elements that the keys may share."""
     shared = Every()
-    return [(key, shared) for key in keys]
+    return [(key, shared) for key in dict.fromkeys(keys)]
 
 
 def difference(keys: list[bytes]) -> list[tuple[bytes, Use]]:

@@ -88,9 +88,9 @@ def _run(request: Forward, outcomes: list[Loaded | Exception]) -> None:
         outcomes.clear()
 
 
-def _decoded(outcomes: list[Loaded | Exception], payload: bytes) -> Loaded:
+def _decoded(outcomes: list[Loaded | Exception], payload: bytes, string_max: int) -> Loaded:
     """Return what the slices have made of `payload`, or raise their error. A draft serves only once."""
-    outcome = outcomes.pop() if outcomes else decode(payload)
+    outcome = outcomes.pop() if outcomes else decode(payload, string_max)
     if isinstance(outcome, Exception):
         raise outcome
     return outcome

@@ -13,6 +13,8 @@ from trio_dynomite.errors import ProtocolError
 
 LONG = 32 << 10
 """Up to this length, copying a string costs less than its segments do."""
+GAP_MAX = 1 << 20
+"""A longer gap behind a short string is not filled with zeros, but left out of the segments."""
 SEGMENT = 4 << 10
 """A part of RocksDB's format. A shorter segment is followed by zeros."""
 _GROUP = 64

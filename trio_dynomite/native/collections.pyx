@@ -11,6 +11,7 @@ from libc.math cimport INFINITY, floor, nextafter, signbit
 from libc.stdint cimport int64_t, uint8_t
 from libc.string cimport memchr, memcmp, memcpy, strlen
 
+from trio_dynomite.commands.repeats import UNCOUNTED
 from trio_dynomite.commands.sorted_sets.scores import text_of as text_of_score
 from trio_dynomite.data.sequence import ListBody
 from trio_dynomite.data.stream import StreamBody
@@ -46,6 +47,8 @@ cdef enum:
     ANY_TYPE = -1
     FEW = 128  # the most elements of a reply or a removal
     DISTINCT = 66  # the most arguments of a request whose elements are compared with each other
+
+cdef size_t _UNCOUNTED = UNCOUNTED
 
 cdef struct Key:  # valid until the table changes
     Site site

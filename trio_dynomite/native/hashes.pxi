@@ -68,9 +68,12 @@ cdef int hset(Keyspace ks, int slot, Request* request, Buffer* out, int resp) ex
 cdef int hget(Keyspace ks, int slot, Request* request, Buffer* out, int resp) except -1:
     cdef Key key
     cdef int at
+    cdef size_t before = out.size
     if not _read(ks, slot, request, HASH, &key):
         return 0
     for at in range(2, request.count):
+        if out.size - before > _UNCOUNTED:
+            return 0
         _say_value(out, &key, _cell(&key, _word(request, at)), resp)
     return 1
 

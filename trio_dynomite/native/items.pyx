@@ -4,8 +4,8 @@ They become the requests that `server/memcached/requests.py` makes of them. `pro
 others, and finds all mistakes.
 """
 
-from libc.stdint cimport uint8_t, uint64_t
-from libc.string cimport memchr, memcmp, memmove, strlen
+from libc.stdint cimport uint8_t, uint16_t, uint64_t
+from libc.string cimport memchr, memcmp, memmove, memset, strlen
 
 from trio_dynomite.native.requests cimport ARGUMENTS_MAX, Request
 
@@ -14,6 +14,7 @@ cdef enum:
     KEY_MAX = 250
     OPAQUE_MAX = 32
     META_WORDS_MAX = 19
+    PLACES = 2 * ARGUMENTS_MAX  # of the table that finds a repeated key
     SPARE = 63  # what memcached counts for an item with client flags, beside its key and value
 
 
@@ -84,10 +85,32 @@ cdef Item _get(Request* request) noexcept nogil:
     for at in range(2, request.count):
         if request.sizes[at] > KEY_MAX:
             return OTHER
+    if request.count > 2 and _repeats_key(request):
+        return OTHER  # Python counts what the reply repeats
     _put(request, 0, b"\0get", 4)
     _put(request, request.count, b"END\r\n", 5)
     request.count += 1
     return ONE if request.count == 3 else SEVERAL
+
+
+cdef bint _repeats_key(Request* request) noexcept nogil:
+    """Whether a get names a key twice."""
+    cdef uint16_t[PLACES] found
+    cdef size_t place, size, byte
+    cdef int at, other
+    memset(found, 0, sizeof(found))
+    for at in range(1, request.count):
+        place, size = 0, request.sizes[at]
+        for byte in range(size):
+            place = 31 * place + request.args[at][byte]
+        other = found[place % PLACES]
+        while other:
+            if request.sizes[other] == size and not memcmp(request.args[other], request.args[at], size):
+                return True
+            place += 1
+            other = found[place % PLACES]
+        found[place % PLACES] = <uint16_t>at
+    return False
 
 
 cdef Item _set(

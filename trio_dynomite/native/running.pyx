@@ -8,6 +8,9 @@ Native functions work on a copy of the node's clock. `to_python` gives the clock
 cimport cython
 from libc.stdint cimport int64_t, uint8_t, uint64_t
 
+from trio_dynomite.commands.repeats import UNCOUNTED
+from trio_dynomite.commands.transaction_replies import TransactionReplies
+
 from trio_dynomite.native.buffers cimport Buffer, Packed, add, add_array, add_integer
 from trio_dynomite.native.clients cimport ReplicaSet
 from trio_dynomite.native.commands cimport ALL, ARRAY, SUM, Native
@@ -21,6 +24,8 @@ from trio_dynomite.native.requests cimport ARGUMENTS_MAX, Request, arguments_of,
 from trio_dynomite.native.ring cimport Place
 from trio_dynomite.native.server_cache cimport ServerCache
 from trio_dynomite.native.table cimport IRREGULAR, TRANSACTION, Command
+
+cdef size_t _UNCOUNTED = UNCOUNTED
 
 
 @cython.final
@@ -157,13 +162,24 @@ cdef class Runner:
         if self.keyspace.usage is not None:
             self.evictor.owner.found_room()  # else its scripts could be refused for what it writes itself
         add_array(out, count)
+        cdef size_t start = out.size, before
+        replies = None
         self.is_in_transaction, self.has_held_time = True, False
         try:
             for _ in range(count):
                 if not read_packed(&data, &one) or self.placer.place(None, &one) is not replica_set:
                     raise RuntimeError("a transaction has changed since it was checked")
+                if replies is not None:
+                    _run_counted(self, replies, replica_set, &one, out, resp)
+                    continue
+                before = out.size
                 self.run(replica_set, &one, out, resp)
+                if out.size - start > _UNCOUNTED:
+                    replies = TransactionReplies(self.host)
+                    replies.note((<Command>one.command).spec, arguments_of(&one), out.size - before)
         finally:
+            if replies is not None:
+                replies.close()
             self.is_in_transaction = False
             if self.has_held_time:
                 self.executor.is_in_transaction = False
@@ -237,6 +253,8 @@ cdef class Runner:
         one.count = 1 + step
         at = 1
         while at < request.count:
+            if out.size - before > _UNCOUNTED:  # only MGET keeps its replies
+                return 0
             one.args[1], one.sizes[1] = request.args[at], request.sizes[at]
             if step == 2:
                 one.args[2], one.sizes[2] = request.args[at + 1], request.sizes[at + 1]
@@ -286,6 +304,24 @@ cdef class Runner:
             self.has_news |= self.wants_events or (command.form == IRREGULAR and _may_have_sent(self, command))
             self._follow_time()
         return add(out, <const char*>reply, len(reply))
+
+
+cdef int _run_counted(
+    Runner runner, replies, ReplicaSet replica_set, Request* request, Buffer* out, int resp
+) except -1:
+    """Run a command of a transaction, unless its `replies` would repeat too much."""
+    spec, args = (<Command>request.command).spec, arguments_of(request)
+    cdef size_t before = out.size
+    cdef bytes refusal = replies.refusal(spec, args)
+    if refusal is not None:
+        return add(out, <const char*>refusal, len(refusal))
+    if request.count > 2 and not (<Command>request.command).writes:  # only Python counts what it repeats itself
+        runner.call(replica_set, <Command>request.command, request, out, resp)
+        runner.has_news |= runner.cache is not None and runner.cache.has_others_changed()
+    else:
+        runner.run(replica_set, request, out, resp)
+    replies.note(spec, args, out.size - before)
+    return 0
 
 
 cdef inline bint _may_use_collection(Runner runner, Command command) noexcept:

@@ -9,6 +9,7 @@ cimport cython
 from cpython.object cimport PyObject
 from libc.stdint cimport uint8_t
 
+from trio_dynomite.commands.repeats import UNCOUNTED
 from trio_dynomite.data.inverses import Replaced
 from trio_dynomite.data.long_string import LONG
 
@@ -26,6 +27,8 @@ from trio_dynomite.native.table cimport REGULAR, Command
 cdef enum:
     BUDGET = 1 << 20  # after commands with so many bytes, Python runs one, since it checks the script's time
     BYTES_A_CALL = 4096
+
+cdef size_t _UNCOUNTED = UNCOUNTED
 
 
 @cython.final
@@ -49,20 +52,25 @@ cdef class ScriptCalls:
         runner.keyspace.string_max, self.may_write, self.budget = host.string_max, may_write, BUDGET
         return self
 
-    def run_all(self, host, list entries, in_python) -> bytes:
-        """Run the commands of a transaction, and return the array of their replies. `in_python` takes the entries
-        that have no native function."""
+    def run_all(self, host, list entries, in_python) -> tuple:
+        """Run the commands of a transaction until their replies exceed `UNCOUNTED`. Return the array so far, the
+        number of its replies, and the size of the last. `in_python` takes the entries without a native function."""
         cdef Buffer out = Buffer(NULL, 0, 0)
         cdef int resp = host.resp
         cdef bytes reply
+        cdef size_t start, before, done = 0
         try:
             add_array(&out, len(entries))
+            start = before = out.size
             for entry in entries:
+                if out.size - start > _UNCOUNTED:
+                    break
+                before, done = out.size, done + 1
                 if not (type(entry) is list and _run_queued(self, entry, &out, resp)):
                     self.runner.to_python()
                     reply = in_python(entry)
                     add(&out, <const char*>reply, len(reply))
-            return as_bytes(&out)
+            return as_bytes(&out), done, out.size - before
         finally:
             release(&out)
             self.runner.keyspace.effects = None

@@ -210,9 +210,12 @@ cdef class Access:
         return view if self._open(view, A_STREAM, key) else self.python.stream_at(self.host, key)
 
     def kind(self, bytes key not None):
-        record = self._live(self._site_of(key))
+        cdef Site site = self._site_of(key)
+        record = self._live(site)
         if record is _UNUSUAL:
-            return self.python.kind(self.host, key)
+            if not is_plain(site.entry):
+                return self.python.kind(self.host, key)
+            record = (None, "string")  # Python's record would be a copy of the value
         if read(self.looked) is not self.not_read:
             assign(self.looked, None)
             self._count(key, record is not None)

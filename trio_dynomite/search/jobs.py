@@ -5,6 +5,7 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
+from trio_dynomite.commands.repeats import Repeats
 from trio_dynomite.commands.uses import WHOLE
 from trio_dynomite.data.databases import name_of
 from trio_dynomite.errors import CommandError
@@ -15,7 +16,7 @@ from trio_dynomite.search.found import Document, Scope
 from trio_dynomite.search.index import Index
 from trio_dynomite.search.matching import find, satisfies
 from trio_dynomite.search.query import Search
-from trio_dynomite.search.replies import returned_fields
+from trio_dynomite.search.replies import repeated_bytes, returned_fields
 
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.coordinator import Coordinator
@@ -92,14 +93,14 @@ class Jobs:
 
     def _search(self, index: Index, job: Job) -> Work:
         matches = yield from find(index, job.search, job.scope)
-        rows = []
+        rows, repeats = [], Repeats()
         for at in range(0, len(matches.rows) if job.has_content else 0, KEYS_A_READ):
             some = matches.rows[at : at + KEYS_A_READ]
             yield from self._wait_for_rows(job, some)
             for row in some:
                 if self._room <= 0:
                     yield None
-                if self._fill(index, job.search, row):
+                if self._fill(index, job.search, row, repeats):
                     rows.append(row)
                 elif not job.is_repeated:  # another document may belong in its place
                     job.is_repeated = True
@@ -125,7 +126,7 @@ class Jobs:
                 while not has_come:
                     yield True
 
-    def _fill(self, index: Index, search: Search, row: Row) -> bool:
+    def _fill(self, index: Index, search: Search, row: Row, repeats: Repeats) -> bool:
         """Give a row its fields. False if its document has changed during the search, and matches no more."""
         returned = search.returned
         fields = None if returned is None else [*index.definition.sources, *[name for name, _ in returned]]
@@ -135,5 +136,8 @@ class Jobs:
         if self.has_changed(row.key) and not satisfies(index.definition, search, document):
             return False
         row.fields = returned_fields(index.definition, search, row, document.content)
-        self._room -= size_of(document) // 4
+        stored = size_of(document)
+        repeated = 0 if returned is None else repeated_bytes(row.fields, stored)
+        repeats.spend(repeated)
+        self._room -= stored // 4 + repeated
         return True

@@ -4,8 +4,9 @@ from collections.abc import Sequence
 from itertools import chain
 from typing import Any
 
+from trio_dynomite.commands.json.budget import BYTES_A_STEP
 from trio_dynomite.commands.json.document import Document
-from trio_dynomite.commands.json.paths import is_legacy, path_argument
+from trio_dynomite.commands.json.paths import counted_path, is_legacy
 from trio_dynomite.commands.sorted_sets.scores import score_reply, text_of
 from trio_dynomite.protocol.calls import Row
 from trio_dynomite.protocol.replies import NULL, bulk, bulks, integer
@@ -14,6 +15,7 @@ from trio_dynomite.search.query import Search
 from trio_dynomite.search.schema import Definition, Field
 
 _ROOT = b"$"
+_WORD_BYTES, _FREE_ROW_BYTES = 8, 1024
 
 
 def returned_fields(definition: Definition, search: Search, row: Row, content: Content) -> list[bytes | None]:
@@ -36,6 +38,12 @@ def returned_fields(definition: Definition, search: Search, row: Row, content: C
     return fields
 
 
+def repeated_bytes(fields: list[bytes | None], stored: int) -> int:
+    """Return what a row repeats, if its document has `stored` bytes. It may have that whole, and in parts."""
+    size = _WORD_BYTES * len(fields) + sum(map(len, filter(None, fields)))
+    return max(size - 2 * stored - _FREE_ROW_BYTES, 0)
+
+
 def _named(
     definition: Definition, wanted: Sequence[tuple[bytes, bytes]], row: Row, content: Content
 ) -> list[bytes | None]:
@@ -54,7 +62,7 @@ def _named(
             fields += (name, content)
         elif field or not is_legacy(source):
             document = document or Document(content)
-            if values := document.values(path_argument(source)):
+            if values := document.values(counted_path(source, document.budget)):
                 fields += (name, _json_value(document, values[0]))
     return fields
 
@@ -62,6 +70,7 @@ def _named(
 def _json_value(document: Document, value: Any) -> bytes | None:
     """In dialects 1 and 2, strings have no quotes, and booleans are numbers."""
     if isinstance(value, str):
+        document.budget.spend(len(value) // BYTES_A_STEP)
         return value.encode()
     if isinstance(value, int):
         return b"%d" % value

@@ -29,6 +29,7 @@ from trio_dynomite.access import gate
 from trio_dynomite.access.user import Readable
 from trio_dynomite.commands.spec import CommandSpec, Lua, Request, Routing
 from trio_dynomite.commands.table import lookup
+from trio_dynomite.commands.transaction_replies import TransactionReplies
 from trio_dynomite.coordinator.multi_key import atomic
 from trio_dynomite.coordinator.requests.announcements import of_requests
 from trio_dynomite.coordinator.requests.internal_commands import TRANSACTION, VERSIONS
@@ -206,6 +207,8 @@ class Execution:
     """The watched keys with the versions that the next step on keys expects."""
     _replies: dict[int, bytes] = field(factory=dict)
     """The replies by index in the transaction."""
+    _counted: TransactionReplies = field(factory=TransactionReplies)
+    """What the replies of all steps repeat. Within a unit, its primary counts."""
     _failure: bytes = b""
     """The error after which the transaction goes on without writes."""
     _last_read: int = -1
@@ -366,8 +369,10 @@ class Execution:
         return self.session.execute_queued(spec, args, self._databases[at])
 
     def _refusal(self, at: int) -> bytes | None:
-        """Check the permission again, which may have changed since the request was queued."""
+        """Check what the replies repeat, and the permission, which may have changed since it was queued."""
         session = self.session
+        if (refusal := self._counted.refusal(*self.requests[at])) is not None:
+            return refusal
         if not session.state.modes & GATED:
             return None
         denial = gate.denial(
@@ -382,7 +387,7 @@ class Execution:
         """Note the reply to a step; the reply to the whole when it ends with this one."""
         self._last_read = max([self._last_read, *[at for at in step if may_read(self.requests[at][0])]])
         if len(step) == 1 and not is_on_keys(self.requests[step[0]][0]):
-            self._replies[step[0]] = reply
+            self._keep(step[0], reply)
             if (listing := self._listings.moved.get(step[0])) and listing.tries_again(reply):
                 self._steps.appendleft(step)
             self._note_reply(reply, ends_writes=is_failure(reply) and self._writes(step))
@@ -405,8 +410,13 @@ class Execution:
             self.watched = [(key, version) for (key, _), version in versions]
         elif self._writes(step):
             self.watched = []
-        self._replies.update(zip(step, replies, strict=True))
+        for at, one in zip(step, replies, strict=True):
+            self._keep(at, one)
         return None
+
+    def _keep(self, at: int, reply: bytes) -> None:
+        self._replies[at] = reply
+        self._counted.note(*self.requests[at], len(reply))
 
     def _note_reply(self, reply: bytes, *, ends_writes: bool) -> None:
         """Count a step's error. Within the array of replies, the session would not see it."""

@@ -12,6 +12,7 @@ from attrs import define, field
 from trio_dynomite.commands.keyspace import Chance, Item
 from trio_dynomite.commands.numeric import INT64_MAX, INT64_MIN, integer_argument
 from trio_dynomite.commands.refusals import PROTO_MAX_BULK_LEN
+from trio_dynomite.commands.repeats import Repeats
 from trio_dynomite.data import effect
 from trio_dynomite.data.cells import HASH, SET, SORTED_SET, Cells
 from trio_dynomite.data.effect import (
@@ -25,7 +26,7 @@ from trio_dynomite.data.effect import (
     pack_record,
 )
 from trio_dynomite.data.inverses import Replaced
-from trio_dynomite.data.long_string import LongString, joined
+from trio_dynomite.data.long_string import GAP_MAX, LONG, LongString, joined
 from trio_dynomite.data.opaque import OpaqueBody
 from trio_dynomite.data.record import (
     COUNTS,
@@ -60,7 +61,7 @@ from trio_dynomite.storage.copies import copied
 from trio_dynomite.storage.expiry import FIELDS_A_SLICE, expire_key, strip
 from trio_dynomite.storage.reads import NOT_READ, Reads
 from trio_dynomite.storage.sequences import ListView, StreamView, make, patch
-from trio_dynomite.storage.sizes import LARGE_BYTES, size_of
+from trio_dynomite.storage.sizes import LARGE_BYTES, size_of, weight_of_any
 from trio_dynomite.storage.store import Store
 from trio_dynomite.storage.usage import Usage
 from trio_dynomite.storage.views import ExpiringHashView, HashView, SetView, SortedSetView
@@ -89,6 +90,12 @@ class StoreKeyspace(Reads):
     """Bytes of the longest string that a command may make."""
     copy_max: int = 1 << 62
     """The elements that one command may copy, if replicas must do the same."""
+    copied_max: int = field(default=1 << 62, kw_only=True)
+    """The bytes that the commands of one request may copy, unless there is only one."""
+    _copied: int = field(default=0, init=False)
+    _copied_ms: int = field(default=0, init=False)
+    shared_repeats: Repeats | None = field(default=None, kw_only=True)
+    """The count of the running transaction, once its replies are long."""
     may_splice: Callable[[], bool] = lambda: False
     """Whether all members are known to take patches of opaque values."""
     user: bytes = b""
@@ -419,6 +426,16 @@ class StoreKeyspace(Reads):
         store.put(slot, key, stamp, value, old[EXPIRES])
         self.add_effect(PATCH, slot, key, stamp >> NODE_BITS, [pack(old[STAMP]), *op], old[EXPIRES])
 
+    def set_range(self, key: bytes, size: int | None, offset: int, piece: bytes) -> None:
+        """Write a piece into the string of `size` bytes at `key`; None: it is absent."""
+        if (size or 0) <= LONG and offset > GAP_MAX and not self.store.capabilities.is_remote:
+            # On every replica, a patch divides only a string that is long already.
+            self.set_range(key, size, LONG, b"\0")
+        elif size is None:
+            self.put_built(key, piece.rjust(offset + len(piece), b"\0"))
+            return
+        self.patch(key, b"setrange", offset, piece)
+
     def put_built(self, key: bytes, value: bytes, expires_ms: int = 0, number: int = 0) -> None:
         """Like `put_item`. An empty patch tells other nodes that this was no plain write.
 
@@ -522,21 +539,32 @@ class StoreKeyspace(Reads):
         self.store.set(slot, key, (record[STAMP], record[VALUE], stamp, expires_ms, record[COUNTS]))
         self.add_effect(EXPIRE, slot, key, stamp >> NODE_BITS, None, expires_ms)
 
-    def check_copy(self, count: int) -> None:
-        """Raise CommandError if copying so many elements could take longer than peers wait."""
+    def repeats(self) -> Repeats:
+        """Return what counts the values that the running command uses again."""
+        return self.shared_repeats or Repeats()
+
+    def check_copy(self, count: int, size: int) -> None:
+        """Raise CommandError if copying so many elements could take longer than peers wait, or so many
+        more bytes could take the node's memory."""
         if count > self.copy_max and self.effects is not None:
             raise CommandError(
                 f"ERR a command can copy {self.copy_max} elements, and this one needs more; nothing was"
                 " written. Copy them in pages, or raise timeouts.down_after"
             )
+        # The time stands still within a request, and nothing is stored or sent before its end.
+        earlier = self._copied if self._copied_ms == self.clock.now_ms else 0
+        if earlier and earlier + size > self.copied_max:
+            raise CommandError("ERR not enough memory for so many copies at once; nothing was written")
+        self._copied_ms, self._copied = self.clock.now_ms, earlier + size
 
     def copy(self, source: bytes, target: bytes) -> None:
         """Copy the value of `source` to `target`."""
         record = self._live(source)
         if record is None:
             return
-        if has_body(record):  # neither tombstones nor the bytes of an opaque value count
-            self.check_copy(min(len(record[COUNTS]), record[COUNTS].element_count))
+        # Neither tombstones nor the bytes of an opaque value count as elements.
+        count = min(len(record[COUNTS]), record[COUNTS].element_count) if has_body(record) else 0
+        self.check_copy(count, weight_of_any(source, record))
         if self.store.on_new is not None:
             self.delete(target)  # as in Redis, it becomes a new key
         if not has_body(record):

@@ -10,7 +10,7 @@ from trio_dynomite.commands.bits.bits import field_offset
 from trio_dynomite.commands.keyspace import Keyspace, String
 from trio_dynomite.commands.numeric import integer_argument, parse_int64
 from trio_dynomite.commands.refusals import SYNTAX, check_size
-from trio_dynomite.data.long_string import LongString
+from trio_dynomite.data.long_string import GAP_MAX, LongString
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import NULL, array, integer
 
@@ -93,6 +93,9 @@ def bitfield(ks: Keyspace, args: list[bytes]) -> bytes:
         answer, wrote = _run(data, step)
         replies.append(NULL[ks.resp] if answer is None else integer(answer))
         changed |= wrote is not None and (grew or wrote)
+    if grew and end > GAP_MAX:  # so that the gaps between the changes are left out, too
+        ks.set_range(key, None if value is None else len(value), end - 1, b"\0")
+        value = data.value = ks.string_at(key) or b""
     if value is None:
         ks.put_built(key, bytes(data.read(0, end)))
     else:

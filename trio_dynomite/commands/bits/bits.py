@@ -49,10 +49,8 @@ def setbit(ks: Keyspace, args: list[bytes]) -> bytes:
     found = b"" if value is None else value[at : at + 1]
     old = int.from_bytes(found)
     piece = bytes([old | mask if args[3] == b"1" else old & ~mask])
-    if value is None:
-        ks.put_built(key, bytes(at) + piece)
-    elif piece != found:
-        ks.patch(key, b"setrange", at, piece)
+    if piece != found:
+        ks.set_range(key, None if value is None else len(value), at, piece)
     if piece != found and ks.wants_events:
         ks.event("setbit", key)
     return ONE if old & mask else ZERO
@@ -125,10 +123,11 @@ def _bit_range(start: int, end: int | None, unit: int, size: int) -> tuple[int, 
 
 
 def _ones(value: String, first: int, last: int) -> int:
-    part = value[first >> 3 : (last >> 3) + 1]
-    count = int.from_bytes(part, "little").bit_count()
-    before = part[0] >> 8 - (first & 7)
-    after = part[-1] & (1 << 7 - (last & 7)) - 1
+    start, stop = first >> 3, (last >> 3) + 1
+    chunks = (value[at : min(at + _CHUNK, stop)] for at in range(start, stop, _CHUNK))
+    count = sum([int.from_bytes(chunk, "little").bit_count() for chunk in chunks])
+    before = value[start : start + 1][0] >> 8 - (first & 7)
+    after = value[stop - 1 : stop][0] & (1 << 7 - (last & 7)) - 1
     return count - before.bit_count() - after.bit_count()
 
 

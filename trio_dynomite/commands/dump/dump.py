@@ -7,6 +7,7 @@ touched.
 """
 
 from collections.abc import Callable, Iterator, Mapping
+from contextlib import suppress
 from functools import partial
 from itertools import chain
 from typing import Any
@@ -14,7 +15,7 @@ from typing import Any
 from attrs import define
 
 from trio_dynomite.commands.data_types import DATA_TYPES
-from trio_dynomite.commands.dump.modules import module_type
+from trio_dynomite.commands.dump.modules import module_type, read_module
 from trio_dynomite.commands.dump.payloads import crc64, sealed, unsealed
 from trio_dynomite.commands.dump.rdb import Reader, require, string_bytes
 from trio_dynomite.commands.dump.streams import dump_stream, operations
@@ -34,7 +35,8 @@ from trio_dynomite.commands.dump.values import (
 from trio_dynomite.commands.keyspace import Keyspace, delete_key
 from trio_dynomite.commands.long_replies import LONG, long_reply
 from trio_dynomite.commands.numeric import INT64_MAX, integer_argument
-from trio_dynomite.commands.refusals import STRINGS_ONLY, SYNTAX
+from trio_dynomite.commands.refusals import STRINGS_ONLY, SYNTAX, check_size
+from trio_dynomite.commands.repeats import ELEMENT_BYTES, Repeats
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import NULL, OK, bulk
 
@@ -44,6 +46,8 @@ _REDIS_VERSIONS = range(12, 80)
 BUILT = "built"
 """In place of the type of a `Loaded` whose value is ready to be `put` at a key (`storage/drafts.py`)."""
 _LONG_BYTES = 1 << 17
+_HEAD_MAX = 12
+"""The bytes before a compressed string: the type code, the mark and two lengths."""
 
 _BUSY_KEY = "BUSYKEY Target key name already exists."
 _BAD_TTL = "ERR Invalid TTL value, must be >= 0"
@@ -117,7 +121,7 @@ def is_long(args: list[bytes]) -> bool:
     return len(args) > 3 and len(args[3]) > _LONG_BYTES and is_collection(args[3][0])
 
 
-def restore(ks: Keyspace, args: list[bytes], loader: Callable[[bytes], Loaded] | None = None) -> bytes:
+def restore(ks: Keyspace, args: list[bytes], loader: Callable[[bytes, int], Loaded] | None = None) -> bytes:
     """RESTORE key ttl payload [REPLACE] [ABSTTL] [IDLETIME s] [FREQ n]; the last two change nothing here.
 
     With our own option UNREADABLE, it also takes a value that its data type cannot read, as a backup may have
@@ -130,7 +134,7 @@ def restore(ks: Keyspace, args: list[bytes], loader: Callable[[bytes], Loaded] |
     base_ms = ks.now_ms if ttl_ms and not options.absolute else 0
     if not 0 <= ttl_ms <= INT64_MAX - base_ms:
         raise CommandError(_BAD_TTL)
-    loaded = (loader or (decode_stored if options.may_be_unreadable else decode))(args[3])
+    loaded = (loader or (decode_stored if options.may_be_unreadable else decode))(args[3], ks.string_max)
     expires_ms = ttl_ms + base_ms
     if 0 < expires_ms <= ks.now_ms:
         delete_key(ks, key)
@@ -189,33 +193,57 @@ def encode(code: int, value: bytes) -> bytes:
     return sealed(bytes((code,)) + value, VERSIONS[code])
 
 
-def decode(payload: bytes) -> Loaded:
+def decode(payload: bytes, string_max: int | None = None) -> Loaded:
     """Return the type and the value in `payload`; for an opaque type, a whole payload.
+
+    With `string_max`, it comes from a client, and what it expands to is limited.
 
     Raises:
         CommandError: the checksum is wrong, the version too new, the value damaged, or its type unknown.
     """
     body, version = unsealed(payload)
-    if (type_ := module_type(body)) is not None:
-        return type_, DATA_TYPES[type_].checked(payload) if type_ in DATA_TYPES else payload
-    reader = Reader(body)
-    loaded = load_one(reader, reader.number(1), version)
+    reader, type_ = Reader(body), module_type(body)
+    code = reader.number(1)
+    if string_max is not None:
+        reader.will_grow = Repeats().spend if is_collection(code) else _growth_up_to(string_max - len(body))
+    if type_ is not None and type_ not in DATA_TYPES:
+        return type_, payload
+    if type_ is not None:
+        if string_max is not None:  # the type's own reader has no limit
+            elements = DATA_TYPES[type_].elements(*read_module(reader))
+            Repeats().spend(max(elements - len(body), 0) * ELEMENT_BYTES)
+        return type_, DATA_TYPES[type_].checked(payload)
+    loaded = load_one(reader, code, version)
     require(reader.at == len(reader.data))
     return loaded
 
 
-def decode_stored(payload: bytes) -> Loaded:
+def _growth_up_to(most: int) -> Callable[[int], None]:
+    """Return what limits a value that is stored as one string."""
+    grown = 0
+
+    def will_grow(size: int) -> None:
+        nonlocal grown
+        grown += size
+        check_size(grown, most + _HEAD_MAX)
+
+    return will_grow
+
+
+def decode_stored(payload: bytes, string_max: int | None = None) -> Loaded:
     """Like `decode`, for what a node has held. Version 0.4.0 took any value of a module."""
     type_ = module_type(unsealed(payload)[0]) or ""
     if type_ in DATA_TYPES and not DATA_TYPES[type_].is_own(payload):
-        return type_, DATA_TYPES[type_].converted(payload)
-    return decode(payload)
+        with suppress(CommandError):
+            return decode(payload, string_max)
+        return type_, payload
+    return decode(payload, string_max)
 
 
 def opened(payload: bytes) -> tuple[Reader, int]:
-    """Return a reader at the value in `payload`, and its type code. Raises CommandError."""
+    """Return a reader at the collection in a client's payload, and its type code. Raises CommandError."""
     body, version = unsealed(payload)
-    reader = Reader(body)
+    reader = Reader(body, will_grow=Repeats().spend)
     code = reader.number(1)
     _check_code(code, version)
     return reader, code

@@ -3,10 +3,11 @@
 A length has 6, 14, 32 or 64 bits, depending on its first byte. A string is a length and bytes, or a small
 integer, or bytes compressed with LZF. All forms can be read; LZF is never written. Damaged data raises
 `BAD_FORMAT`. A length is checked against the remaining bytes, so a short payload cannot cause a large
-allocation.
+allocation. What compression adds is announced first (`Reader.will_grow`).
 """
 
 import struct
+from collections.abc import Callable
 from enum import IntEnum
 from mmap import mmap
 
@@ -14,6 +15,7 @@ from attrs import define
 
 from trio_dynomite.commands.numeric import parse_int64
 from trio_dynomite.commands.refusals import PROTO_MAX_BULK_LEN
+from trio_dynomite.commands.repeats import ELEMENT_BYTES
 from trio_dynomite.errors import CommandError
 
 BAD_FORMAT = "ERR Bad data format"
@@ -21,7 +23,11 @@ BAD_FORMAT = "ERR Bad data format"
 _INTEGERS = (struct.Struct("<b"), struct.Struct("<h"), struct.Struct("<i"))
 _INT_TEXT_MAX = 11
 _LZF = 3
+_LZF_RATIO_MAX = 88
+"""Three bytes can stand for 264."""
 _LONG_LENGTHS = {0x80: 4, 0x81: 8}
+_PACKED_BYTES = 1 << 20
+"""Up to this growth, packed elements are counted when they are unpacked. Each takes two bytes at least."""
 
 
 class Code(IntEnum):
@@ -55,6 +61,8 @@ class Reader:
 
     data: bytes | mmap
     at: int = 0
+    will_grow: Callable[[int], None] = lambda size: None
+    """Called with the bytes that are about to be made beyond those of the data. May raise CommandError."""
 
     def take(self, size: int) -> bytes:
         """The next `size` bytes."""
@@ -109,10 +117,25 @@ class Reader:
         require(at <= end)
         return found
 
+    def packed(self, unpack: Callable[[bytes], list[bytes]]) -> list[bytes]:
+        """The elements that are packed into the next string."""
+        start = self.at
+        data = self.string()
+        taken = self.at - start
+        if len(data) - taken > _PACKED_BYTES:
+            self.will_grow(max(len(data) // 2 - taken, 0) * ELEMENT_BYTES)
+            return unpack(data)
+        elements = unpack(data)
+        self.will_grow(max(len(elements) - taken, 0) * ELEMENT_BYTES)
+        return elements
+
     def _shortened(self) -> bytes:
         shortened, size = self.length(), self.length()
         require(size <= PROTO_MAX_BULK_LEN)
-        value = decompress(self.take(shortened), size)
+        data = self.take(shortened)
+        require(size <= shortened * _LZF_RATIO_MAX)
+        self.will_grow(max(size - shortened, 0))
+        value = decompress(data, size)
         if value is None:
             raise CommandError(BAD_FORMAT)
         return value

@@ -19,6 +19,7 @@ from trio_dynomite.commands.dump import listpack
 from trio_dynomite.commands.dump.rdb import BAD_FORMAT, Reader, length_bytes, require, string_bytes
 from trio_dynomite.commands.keyspace import PAGE, Stream
 from trio_dynomite.commands.numeric import parse_int64
+from trio_dynomite.commands.repeats import SHORT
 from trio_dynomite.commands.streams.counters import position
 from trio_dynomite.data.entry_id import ID_MAX, PART_MAX, SEQUENCE_BITS, encode
 from trio_dynomite.data.stream import StreamBody
@@ -153,12 +154,13 @@ def _node_entries(reader: Reader) -> Iterator[tuple[int, list[bytes]]]:
     key = reader.string()
     require(len(key) == _ID_BYTES)
     milliseconds, sequence = int.from_bytes(key[:8], "big"), int.from_bytes(key[8:], "big")
-    elements = listpack.unpack(reader.string())
+    elements = reader.packed(listpack.unpack)
     require(elements)
     count, deleted, width = map(_number, _part(elements, 0, 3))
     require(count >= 0 and deleted >= 0 and width >= 0)
     names = _part(elements, 3, width)
     require(_part(elements, 3 + width, 1) == [b"0"])
+    reader.will_grow(max(count - 1, 0) * sum([len(name) for name in names if len(name) > SHORT]))
     at, live = 4 + width, 0
     for _ in range(count + deleted):
         flags, after_ms, after = map(_number, _part(elements, at, 3))

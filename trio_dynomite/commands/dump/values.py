@@ -194,7 +194,7 @@ def _hash_metadata(reader: Reader) -> Iterator[list[Timed]]:
 def _hash_listpack_ex(reader: Reader) -> Iterator[list[Timed]]:
     """Redis 7.4, small: after the first expiry time a listpack of fields, values and expiry times."""
     reader.take(8)
-    elements = listpack.unpack(reader.string())
+    elements = reader.packed(listpack.unpack)
     require(len(elements) % 3 == 0)
     times = [bounded_argument(text, BAD_FORMAT, 0) for text in elements[2::3]]
     yield list(zip(elements[::3], elements[1::3], times, strict=True))
@@ -204,7 +204,7 @@ def _packed(
     unpack: Callable[[bytes], list[bytes]], convert: Callable[[list[bytes]], list[Any]] = list
 ) -> Callable[[Reader], Iterator[list[Any]]]:
     """Return what reads a small value, whose elements are packed into one string."""
-    return lambda reader: iter([convert(unpack(reader.string()))])
+    return lambda reader: iter([convert(reader.packed(unpack))])
 
 
 def _with_scores(texts: list[bytes]) -> list[Scored]:
@@ -213,15 +213,15 @@ def _with_scores(texts: list[bytes]) -> list[Scored]:
 
 def _quicklist(reader: Reader) -> Iterator[list[bytes]]:
     """Redis 3.2 to 6.2: a list of ziplists."""
-    return (unpack_ziplist(reader.string()) for _ in range(_count(reader)))
+    return (reader.packed(unpack_ziplist) for _ in range(_count(reader)))
 
 
 def _quicklist_2(reader: Reader) -> Iterator[list[bytes]]:
     """Redis 7: a list of listpacks, and of single elements that are too long for those."""
     for _ in range(_count(reader)):
-        container, node = reader.length(), reader.string()
+        container = reader.length()
         require(container in (_PLAIN_NODE, _PACKED_NODE))
-        yield [node] if container == _PLAIN_NODE else listpack.unpack(node)
+        yield [reader.string()] if container == _PLAIN_NODE else reader.packed(listpack.unpack)
 
 
 _LOADERS: Mapping[int, tuple[str, Callable[[Reader], Iterator[list[Any]]]]] = MappingProxyType(

@@ -11,13 +11,16 @@ from attrs import frozen
 from trio_dynomite.commands.geo.geo import distance_reply, position_argument, position_reply
 from trio_dynomite.commands.geo.geohash import Position, position_of
 from trio_dynomite.commands.geo.query import GeoQuery
-from trio_dynomite.commands.geo.shapes import Shape, covering
+from trio_dynomite.commands.geo.shapes import Polygon, Shape, covering
 from trio_dynomite.commands.keyspace import Keyspace, Scored, SortedSet
 from trio_dynomite.commands.refusals import quoted
 from trio_dynomite.commands.sorted_sets.ranges import store
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import EMPTY_ARRAY, array, bulk, bulk_array, integer
 
+_EDGES_MAX, _FREE_EDGES = 10_000_000, 100
+"""The edges of a polygon that one search may test, and how many more each member allows."""
+_TOO_MANY_EDGES = "ERR the polygon has too many corners for the members near it"
 _PIECE = 256
 """The number of members of a cell that are fetched together."""
 
@@ -116,9 +119,14 @@ def _search(query: GeoQuery) -> list[_Found]:
 def _inside(view: SortedSet, shape: Shape, limit: int) -> list[_Found]:
     """Return the members inside `shape`; at most `limit`, unless it is 0."""
     found: list[_Found] = []
+    edges_left = _EDGES_MAX
     for cell in covering(shape):
         for member, score in _between(view, *cell.scores()):
             position = position_of(score)
+            if isinstance(shape, Polygon):
+                edges_left -= len(shape.edges_near(position)) - _FREE_EDGES
+                if edges_left < 0:
+                    raise CommandError(_TOO_MANY_EDGES)
             distance_m = shape.distance_m(position)
             if distance_m is not None:
                 found.append(_Found(member, score, position, distance_m))

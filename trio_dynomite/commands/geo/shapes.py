@@ -5,8 +5,10 @@ then measured. The arithmetic follows Redis's `geohash_helper.c`, so cells are s
 which is the order of an unsorted reply.
 """
 
+from bisect import bisect_right
 from collections.abc import Sequence
-from math import atan2, cos, isfinite, nan, sin, sqrt
+from itertools import pairwise
+from math import atan2, cos, inf, isfinite, nan, sin, sqrt
 
 from attrs import field, frozen
 
@@ -22,6 +24,9 @@ from trio_dynomite.commands.geo.geohash import (
     latitude_distance_m,
 )
 
+type Edge = tuple[Position, Position]
+
+_BANDS = 32
 _STEPS_MAX = 26
 _MERCATOR_MAX_M = 20037726.37
 _AROUND = ((0, 1), (0, -1), (1, 0), (-1, 0), (1, 1), (-1, 1), (1, -1), (-1, -1))
@@ -90,6 +95,15 @@ class Polygon:
     middle: Position = field(init=False)
     unit_m: float = field(default=1.0, init=False)
     """Metres per unit of distances in replies."""
+    _borders: list[float] = field(init=False)
+    """The latitudes that divide it into bands."""
+    _bands: dict[int, list[Edge]] = field(init=False, factory=dict)
+    """The edges that reach into each band, once a position has been in it."""
+
+    @_borders.default
+    def _divide(self) -> list[float]:
+        latitudes = sorted([latitude for _, latitude in self.corners])
+        return [-inf, *latitudes[:: len(latitudes) // _BANDS + 1], latitudes[-1], inf]
 
     @middle.default
     def _centroid(self) -> Position:
@@ -116,18 +130,29 @@ class Polygon:
         """Metres from the middle to `position`; None when that is not inside."""
         return distance_m(self.middle, position) if self._holds(position) else None
 
+    def edges_near(self, position: Position) -> list[Edge]:
+        """Return the edges that may have the latitude of `position`."""
+        band = bisect_right(self._borders, position[1])
+        if band not in self._bands:
+            south, north = self._borders[band - 1 : band + 1]
+            edges = pairwise([self.corners[-1], *self.corners])
+            self._bands[band] = [
+                (one, other)
+                for one, other in edges
+                if (one[1] > south or other[1] > south) and (one[1] < north or other[1] < north)
+            ]
+        return self._bands[band]
+
     def _holds(self, position: Position) -> bool:
         """Whether a line from `position` to the east crosses an odd number of edges (PNPOLY, W. R.
         Franklin)."""
         x, y = position
         inside = False
-        previous_x, previous_y = self.corners[-1]
-        for corner_x, corner_y in self.corners:
+        for (previous_x, previous_y), (corner_x, corner_y) in self.edges_near(position):
             if (corner_y > y) != (previous_y > y):
                 slope = (previous_x - corner_x) * (y - corner_y) / (previous_y - corner_y)
                 if x < slope + corner_x:
                     inside = not inside
-            previous_x, previous_y = corner_x, corner_y
         return inside
 
 

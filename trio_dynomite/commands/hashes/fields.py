@@ -38,7 +38,7 @@ def hsetex(ks: Keyspace, args: list[bytes]) -> bytes:
 def _fields_fit(view: Hash, fields: list[bytes], condition: bytes) -> bool:
     if not condition:
         return True
-    return all((field in view) == (condition == b"FXX") for field in fields)
+    return all((field in view) == (condition == b"FXX") for field in dict.fromkeys(fields))
 
 
 def _notify_set(ks: Keyspace, key: bytes, expires_ms: int) -> None:
@@ -58,7 +58,7 @@ def hgetex(ks: Keyspace, args: list[bytes]) -> bytes:
     expires_ms = options.expires_ms(ks.now_ms, "hgetex", least=0)
     if 0 < expires_ms <= ks.now_ms:
         return _take(ks, args[1], fields, "hexpired")
-    reply = values_reply([view.get(field) for field in fields], ks.resp)
+    reply = values_reply(ks.repeats().values(fields, view.get, args[1]), ks.resp)
     if options.lifetime:
         _move(ks, args[1], view, fields, expires_ms)
     return reply
@@ -82,7 +82,7 @@ def hgetdel(ks: Keyspace, args: list[bytes]) -> bytes:
 def _take(ks: Keyspace, key: bytes, fields: list[bytes], event: str) -> bytes:
     """Return the values of `fields` and remove them; the second time a field is named gives null."""
     view = ks.hash_at(key)
-    values = {field: view.get(field) for field in fields}
+    values = {field: view.get(field) for field in dict.fromkeys(fields)}
     reply = values_reply([values.pop(field, None) for field in fields], ks.resp)
     if view.remove(fields) and ks.wants_events:
         removed(ks, event, key)

@@ -71,8 +71,7 @@ def hget(ks: Keyspace, args: list[bytes]) -> bytes:
 
 def hmget(ks: Keyspace, args: list[bytes]) -> bytes:
     """HMGET key field [field ...]."""
-    get = ks.hash_at(args[1]).get
-    return values_reply([get(field) for field in args[2:]], ks.resp)
+    return values_reply(ks.repeats().values(args[2:], ks.hash_at(args[1]).get, args[1]), ks.resp)
 
 
 def hdel(ks: Keyspace, args: list[bytes]) -> bytes:
@@ -157,7 +156,10 @@ def hrandfield(ks: Keyspace, args: list[bytes]) -> bytes:
     view = ks.hash_at(args[1])
     if not count:
         return EMPTY_ARRAY
-    drawn = view.random(abs(count), distinct=count > 0)
+    if count > 0:
+        drawn = view.random(count, distinct=True)
+    else:
+        drawn = ks.repeats().drawn(view, -count, lambda pair: len(pair[0]) + with_values * len(pair[1]))
     if not with_values:
         return bulk_array([field for field, _ in drawn])
     if ks.resp == 3:

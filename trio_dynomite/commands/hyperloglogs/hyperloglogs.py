@@ -149,10 +149,12 @@ def _merged(ks: Keyspace, keys: list[bytes]) -> tuple[bytes, bytes | None, bool]
     registers, first, has_dense = bytearray(REGISTERS), None, False
     seen: set[bytes] = set()
     for key in keys:
-        value = _value(ks, key)  # also of a repeated key, which counts as a hit
-        if value is None or key in seen:
+        if key in seen:
+            ks.string_at(key)  # it counts as a hit, and needs no copy
             continue
         seen.add(key)
+        if (value := _value(ks, key)) is None:
+            continue
         first, has_dense = value if key == keys[0] else first, has_dense or value[4] == DENSE
         if len(value) <= _SHORT:
             merge_into(registers, value)

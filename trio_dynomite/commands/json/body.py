@@ -8,6 +8,8 @@ from trio_dynomite.commands.data_types import DataType
 from trio_dynomite.commands.json.rdb import from_cbor, from_fields
 from trio_dynomite.commands.json.text import parsed, printed
 
+_CBOR_VALUE_BYTES = 8
+
 
 def _load(version: int, fields: list[Any]) -> bytes:
     if version == 3 and len(fields) == 1 and type(fields[0]) is bytes:  # hot
@@ -20,6 +22,13 @@ def _load(version: int, fields: list[Any]) -> bytes:
         case 0, _:
             return printed(from_fields(fields))
     raise ValueError(version)
+
+
+def _elements(version: int, fields: list[Any]) -> int:
+    data = fields[0] if fields and type(fields[0]) is bytes else b""
+    return (
+        len(data) // _CBOR_VALUE_BYTES if version == 4 else data.count(b",") + data.count(b"[") + len(fields)
+    )
 
 
 def _comparable(text: bytes) -> bytes:
@@ -39,6 +48,7 @@ DOCUMENT = DataType[bytes](
     save=lambda text: [text],
     load=_load,
     check=lambda text: printed(parsed(text)),
+    elements=_elements,
     comparable=_comparable,
     module=("ReJSON", 80000),
 )

@@ -10,7 +10,7 @@ from trio_dynomite.commands.json.body import DOCUMENT
 from trio_dynomite.commands.json.budget import BYTES_A_STEP, FREE_PASSES, UNLIMITED, Budget
 from trio_dynomite.commands.json.paths import Path
 from trio_dynomite.commands.json.selection import CONTAINERS, Place, select
-from trio_dynomite.commands.json.text import check_depth, parsed, printed
+from trio_dynomite.commands.json.text import check_depth, decoded, parsed, printed
 from trio_dynomite.commands.json.trees import TREES
 from trio_dynomite.commands.keyspace import Keyspace
 from trio_dynomite.commands.numeric import parse_int64
@@ -30,6 +30,8 @@ TYPE_NAMES: dict[type, str] = {
     bool: "boolean",
     type(None): "null",
 }
+_PARSED_A_STEP = 8
+"""How much text one step may print and parse again."""
 _SMALL = 16 * 1024
 """The bytes of a document that is replicated whole."""
 
@@ -115,6 +117,13 @@ class Draft(Document):
                 members.update(pairs)
         else:
             del members[name]
+
+    def separate(self) -> None:
+        """Prepare for another change, which must not show in all places that share a value."""
+        if not self._is_cacheable:
+            text = self.finish()
+            self.budget.spend(len(text) // _PARSED_A_STEP)
+            self.tree, self._is_cacheable, self._may_be_deeper = [decoded(text)], True, False
 
     def finish(self) -> bytes:
         """Return the new text, and give up the tree. Raises CommandError if it is too deep."""

@@ -20,6 +20,7 @@ from typing import NoReturn
 
 from attrs import define, field, frozen
 
+from trio_dynomite.commands.json.budget import Budget
 from trio_dynomite.commands.json.text import string_of
 from trio_dynomite.errors import CommandError
 
@@ -28,6 +29,7 @@ PATH_MAX = 65_536
 NESTING_MAX = 32
 """The levels of filters and parentheses."""
 _CACHED_MAX = 256
+_STEPS_A_PATH = 4
 
 
 class Every(enum.Enum):
@@ -108,6 +110,13 @@ def is_legacy(argument: bytes) -> bool:
 def path_argument(argument: bytes) -> Path:
     """Parse a client's path. Raises CommandError."""
     return _cached(argument) if len(argument) <= _CACHED_MAX else _parse(argument)
+
+
+def counted_path(argument: bytes, budget: Budget) -> Path:
+    """Parse one of several paths of a command. Each byte takes a step."""
+    path = path_argument(argument)
+    budget.spend(_STEPS_A_PATH + len(argument))
+    return path
 
 
 def _parse(argument: bytes) -> Path:

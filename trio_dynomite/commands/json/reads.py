@@ -4,14 +4,23 @@ from typing import Any
 
 from trio_dynomite.commands.json.budget import BYTES_A_STEP, Budget
 from trio_dynomite.commands.json.document import OTHER_TYPE, ROOT, TYPE_NAMES, Document, stored_text
-from trio_dynomite.commands.json.paths import Path, PathError, is_legacy, path_argument
+from trio_dynomite.commands.json.paths import Path, PathError, counted_path, is_legacy, path_argument
 from trio_dynomite.commands.json.text import laid_out, printed, string_of
 from trio_dynomite.commands.keyspace import Keyspace
 from trio_dynomite.commands.numeric import INT64_MAX
 from trio_dynomite.commands.refusals import wrong_arity
 from trio_dynomite.commands.sorted_sets.scores import score_reply
 from trio_dynomite.errors import CommandError
-from trio_dynomite.protocol.replies import EMPTY_ARRAY, NULL, ZERO, array, bulk, bulk_array, integer
+from trio_dynomite.protocol.replies import (
+    EMPTY_ARRAY,
+    NULL,
+    ZERO,
+    array,
+    bulk,
+    bulk_array,
+    integer,
+    values_reply,
+)
 
 _LAYOUT = (b"INDENT", b"NEWLINE", b"SPACE")
 _TYPE_REPLIES = {kind: bulk(name.encode()) for kind, name in TYPE_NAMES.items()}
@@ -68,7 +77,7 @@ def _by_path(document: Document, arguments: list[bytes]) -> bytes:
     are_legacy = all(map(is_legacy, arguments))
     members = []
     for argument in dict.fromkeys(arguments):
-        path = path_argument(argument)
+        path = counted_path(argument, document.budget)
         text = (
             document.print(document.first(path)) if are_legacy else document.print_all(document.values(path))
         )
@@ -87,7 +96,7 @@ def mget(ks: Keyspace, args: list[bytes]) -> bytes:
         return array([NULL[ks.resp]] * (len(args) - 2))
     budget = Budget()
     texts = {key: _found(ks, key, path, budget) for key in dict.fromkeys(args[1:-1])}
-    return array([NULL[ks.resp] if text is None else bulk(text) for text in map(texts.get, args[1:-1])])
+    return values_reply(ks.repeats().values(args[1:-1], texts.get), ks.resp)
 
 
 def _found(ks: Keyspace, key: bytes, path: Path, budget: Budget) -> bytes | None:

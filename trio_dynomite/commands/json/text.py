@@ -5,6 +5,7 @@ the range of integers, the wording of errors, and the layouts of JSON.GET.
 """
 
 import re
+from itertools import accumulate
 from typing import Any
 
 import msgspec
@@ -16,6 +17,7 @@ from trio_dynomite.errors import CommandError
 DEPTH_MAX = 128
 TOO_DEEP = f"ERR recursion limit exceeded: a document may have {DEPTH_MAX} levels"
 NOT_UTF8 = "Couldn't parse as UTF-8 string"
+_NO_MEMORY = "ERR not enough memory to parse this JSON document"
 _UINT64_MAX = 2**64 - 1
 
 printed = msgspec.json.Encoder().encode
@@ -30,6 +32,8 @@ _STRING = rb'"(?:[^"\\]++|\\.)*+"'
 _STRING_OR_NUMBER = re.compile(_STRING + rb"|(-?\d++)([.eE][-+.eE\d]*+)?")
 _NO_STRUCTURE = bytes(set(range(256)) - set(b'"[]{}'))
 _ONE_KIND = bytes.maketrans(b"{}", b"[]")
+_NO_LINE_END = _NO_STRUCTURE.replace(b",", b"")
+_LEVEL_CHANGES = bytes.maketrans(b"[{,]}", b"\1\1\0\xff\xff")
 
 _WORDS = {b"t": b"true", b"f": b"false", b"n": b"null"}
 _MALFORMED = re.compile(r"JSON is malformed: (.*) \(byte (\d+)\)")
@@ -64,6 +68,8 @@ def decoded(text: bytes) -> Any:
         return _decode(text)
     except RecursionError:
         raise CommandError(TOO_DEEP) from None
+    except MemoryError:
+        raise CommandError(_NO_MEMORY) from None
     except msgspec.ValidationError:
         raise CommandError("ERR number out of range") from None
     except UnicodeDecodeError:
@@ -82,17 +88,23 @@ def string_of(argument: bytes) -> str:
 
 def check_depth(text: bytes) -> None:
     """Raise CommandError if a valid text has too many levels."""
-    if b"\\" in text:
-        text = text.replace(b"\\\\", b"").replace(b'\\"', b"")
-    marks = text.translate(_ONE_KIND, _NO_STRUCTURE)
+    marks = _without_escapes(text).translate(_ONE_KIND, _NO_STRUCTURE)
     if marks.count(b"[") <= DEPTH_MAX:
         return
-    brackets = b"".join(marks.replace(b'""', b"").split(b'"')[::2])
+    brackets = _outside_strings(marks)
     for levels_left in range(DEPTH_MAX, -1, -1):
         if len(brackets) <= 2 * levels_left:
             return
         brackets = brackets.replace(b"[]", b"")  # the innermost level
     raise CommandError(TOO_DEEP)
+
+
+def _without_escapes(text: bytes) -> bytes:
+    return text.replace(b"\\\\", b"").replace(b'\\"', b"") if b"\\" in text else text
+
+
+def _outside_strings(marks: bytes) -> bytes:
+    return b"".join(marks.replace(b'""', b"").split(b'"')[::2])
 
 
 def _in_range(token: re.Match[bytes]) -> bytes:
@@ -119,10 +131,18 @@ def _mistake(text: bytes, message: str) -> str:
 
 def laid_out(text: bytes, indent: bytes, newline: bytes, space: bytes, budget: Budget) -> bytes:
     """Return a compact text with these strings, which must be UTF-8, between its tokens."""
+    budget.spend(_indents(text) * max(len(indent), 1) // BYTES_A_STEP)
     # Bytes that UTF-8 lacks mark the places, so that no replacement touches a string or an earlier one.
     text = msgspec.json.format(text.replace(b" ", b"\xff"), indent=1).replace(b": ", b":\xfe")
     text = text.translate(bytes.maketrans(b" \n\xff", b"\xfd\xfc "))
-    for mark, piece in ((b"\xfe", space), (b"\xfd", indent), (b"\xfc", newline)):
+    for mark, piece in ((b"\xfe", space), (b"\xfc", newline)):
         budget.spend(text.count(mark) * len(piece) // BYTES_A_STEP)
         text = text.replace(mark, piece)
-    return text
+    return text.replace(b"\xfd", indent)
+
+
+def _indents(text: bytes) -> int:
+    """Return the sum of the levels of all lines, in a layout of a compact text."""
+    text = _without_escapes(text).replace(b"[]", b"").replace(b"{}", b"")
+    marks = _outside_strings(text.translate(_LEVEL_CHANGES, _NO_LINE_END))
+    return sum(accumulate(memoryview(marks).cast("b")))

@@ -2,14 +2,14 @@
 
 from typing import Any
 
-from attrs import evolve
+from attrs import define, evolve, field
 
 from trio_dynomite.commands.json.budget import Budget
 from trio_dynomite.commands.json.comparing import NUMBERS
 from trio_dynomite.commands.json.document import ROOT, Draft, draft_at, has_document, store, stored_text
-from trio_dynomite.commands.json.paths import Path, path_argument
+from trio_dynomite.commands.json.paths import Path, counted_path, path_argument
 from trio_dynomite.commands.json.selection import CONTAINERS, Place, outermost
-from trio_dynomite.commands.json.text import parsed, printed
+from trio_dynomite.commands.json.text import TOO_DEEP, parsed, printed
 from trio_dynomite.commands.keyspace import Keyspace
 from trio_dynomite.commands.refusals import SYNTAX, check_size, wrong_arity
 from trio_dynomite.errors import CommandError
@@ -19,6 +19,7 @@ _NOT_AT_ROOT = "ERR new objects must be created at the root"
 _NX, _XX = b"NX", b"XX"
 _WRAPPING_MAX = 32
 """The bytes that a stored document has beside its text."""
+_STEPS_A_CHANGE, _FREE_PATH_BYTES = 4, 256
 
 
 def set_(ks: Keyspace, args: list[bytes]) -> bytes:
@@ -72,22 +73,58 @@ def mset(ks: Keyspace, args: list[bytes]) -> bytes:
     """JSON.MSET key path value [key path value …]"""
     if len(args) % 3 != 1:
         raise CommandError(wrong_arity("json.mset"))
-    budget = Budget()
-    texts: dict[bytes, bytes] = {}
-    for key, argument, value in zip(args[1::3], args[2::3], args[3::3], strict=True):
-        exists, path = has_document(ks, key), path_argument(argument)
-        if not path.steps:
-            texts[key] = printed(parsed(value))
-            continue
-        if not exists:
-            raise CommandError(_NOT_AT_ROOT)
-        draft = Draft(texts.get(key) or stored_text(ks, key) or b"", budget)
-        if _set(draft, path, parsed(value), len(value)):
-            texts[key] = draft.finish()
+    try:
+        texts = _Changes(ks).of(args)
+    except RecursionError:  # each path may deepen a document, whose levels are checked after the last
+        raise CommandError(TOO_DEEP) from None
     check_size(max(map(len, texts.values()), default=0) + _WRAPPING_MAX, ks.string_max)
     for key, text in texts.items():
         store(ks, key, text, "json.mset")
     return OK
+
+
+@define
+class _Changes:
+    """The work of one JSON.MSET. It parses and prints a document once, however many paths it has for it."""
+
+    ks: Keyspace
+    _budget: Budget = field(factory=Budget)
+    _paths: dict[bytes, Path] = field(factory=dict)
+    _drafts: dict[bytes, Draft] = field(factory=dict)
+    _texts: dict[bytes, bytes] = field(factory=dict)
+    """Those of the changed keys. While a key has a draft, its text is out of date."""
+
+    def of(self, args: list[bytes]) -> dict[bytes, bytes]:
+        """Return the new text of each key that the request changes."""
+        last = {args[at]: at for at in range(1, len(args), 3)}
+        for at in range(1, len(args), 3):
+            key = args[at]
+            self._apply(key, args[at + 1], args[at + 2])
+            if at == last[key] and (draft := self._drafts.pop(key, None)) is not None and key in self._texts:
+                self._texts[key] = draft.finish()
+        return self._texts
+
+    def _apply(self, key: bytes, argument: bytes, value: bytes) -> None:
+        draft = self._drafts.get(key)
+        exists = draft is not None or has_document(self.ks, key)
+        if draft is None:  # else documents with different short paths could be too many
+            self._budget.allow(min(len(argument), _FREE_PATH_BYTES) + _STEPS_A_CHANGE)
+        else:
+            self._budget.spend(_STEPS_A_CHANGE)
+        if (path := self._paths.get(argument)) is None:
+            path = self._paths[argument] = counted_path(argument, self._budget)
+        if not path.steps:
+            self._texts[key] = printed(parsed(value))
+            self._drafts.pop(key, None)
+            return
+        if not exists:
+            raise CommandError(_NOT_AT_ROOT)
+        if draft is None:
+            text = self._texts.get(key) or stored_text(self.ks, key) or b""
+            draft = self._drafts[key] = Draft(text, self._budget)
+        draft.separate()
+        if _set(draft, path, parsed(value), len(value)):
+            self._texts.setdefault(key, b"")
 
 
 def merge(ks: Keyspace, args: list[bytes]) -> bytes:

@@ -38,7 +38,11 @@ def exists(ks: Keyspace, args: list[bytes]) -> bytes:
 
 def touch(ks: Keyspace, args: list[bytes]) -> bytes:
     """TOUCH key [key ...]."""
-    return integer(sum([ks.touch(key) for key in args[1:]]))
+    found: dict[bytes, bool] = {}
+    for key in args[1:]:
+        # A key that is named again counts as a hit, too, but needs no look at its value.
+        found[key] = ks.kind(key) is not None if key in found else ks.touch(key)
+    return integer(sum([found[key] for key in args[1:]]))
 
 
 def type_(ks: Keyspace, args: list[bytes]) -> bytes:

@@ -10,6 +10,7 @@ from collections.abc import Callable
 
 from trio_dynomite.commands.keys.sort_options import SortOptions, patterns, sort_options
 from trio_dynomite.commands.keyspace import Keyspace
+from trio_dynomite.commands.repeats import ELEMENT_BYTES, REPEATED_MAX, Repeats
 from trio_dynomite.commands.sets.intsets import is_intset
 from trio_dynomite.commands.sorted_sets.scores import score_argument
 from trio_dynomite.data.databases import key_of, name_of, split
@@ -17,6 +18,8 @@ from trio_dynomite.data.uses import Uses
 from trio_dynomite.protocol.replies import integer, values_reply
 
 _NO_NUMBER = "ERR One or more scores can't be converted into double"
+_FREE_PATTERNS = 16
+"""Up to this number of short patterns, the work counts as growing only with the sorted key."""
 
 
 def sort(ks: Keyspace, args: list[bytes]) -> bytes:
@@ -36,6 +39,7 @@ def sort_ro(ks: Keyspace, args: list[bytes]) -> bytes:
 
 def _store(ks: Keyspace, key: bytes, values: list[bytes]) -> None:
     """Replace `key` by this list; without values, delete it."""
+    ks.check_copy(0, sum(map(len, values)))
     with ks.replacing(key) as existed:
         if values:
             ks.list_at(key).push(values, left=False)
@@ -45,11 +49,20 @@ def _store(ks: Keyspace, key: bytes, values: list[bytes]) -> None:
 
 def _values(ks: Keyspace, key: bytes, options: SortOptions) -> list[bytes | None]:
     """Return the elements that LIMIT selects, or for each of them the values that GET's patterns find."""
-    elements = _chosen(ks, key, options)
+    repeats = ks.repeats()
+    elements = _chosen(ks, key, options, repeats)
     if not options.gets:
         return list(elements)
-    finders = [_finder(ks, key, pattern) for pattern in options.gets]
+    finders = [_finder(ks, key, pattern, repeats) for pattern in options.gets]
     return [find(element) for element in elements for find in finders]
+
+
+def _lookup_bytes(options: SortOptions, elements: list[bytes]) -> int:
+    """Return what it costs to make a name of each pattern with each element, beyond the free patterns."""
+    used = options.gets if options.by is None else [options.by, *options.gets]
+    for_each = sum([ELEMENT_BYTES + len(pattern) for pattern in used]) - 2 * ELEMENT_BYTES * _FREE_PATTERNS
+    further = len(used) - _FREE_PATTERNS
+    return max(for_each, 0) * len(elements) + (further * sum(map(len, elements)) if further > 0 else 0)
 
 
 def _is_page(kind: str | None, options: SortOptions) -> bool:
@@ -57,13 +70,19 @@ def _is_page(kind: str | None, options: SortOptions) -> bool:
     return options.keeps_order and kind != "set"
 
 
-def _chosen(ks: Keyspace, key: bytes, options: SortOptions) -> list[bytes]:
+def _candidates(ks: Keyspace, key: bytes, kind: str | None, options: SortOptions) -> list[bytes]:
+    """Return the elements for which the patterns may be needed."""
+    return _slice(ks, key, kind, options) if _is_page(kind, options) else _elements(ks, key, kind)
+
+
+def _chosen(ks: Keyspace, key: bytes, options: SortOptions, repeats: Repeats) -> list[bytes]:
     kind = ks.kind(key)
+    elements = _candidates(ks, key, kind, options)
+    repeats.spend(_lookup_bytes(options, elements))
     if _is_page(kind, options):
-        return _slice(ks, key, kind, options)
-    elements = _elements(ks, key, kind)
+        return elements
     if not options.keeps_order:
-        elements = _ordered(ks, key, elements, options)
+        elements = _ordered(ks, key, elements, options, repeats)
     elif options.store is None and not _is_in_script(ks) and is_intset(elements):
         elements.sort(key=int)
     else:
@@ -100,14 +119,16 @@ def _elements(ks: Keyspace, key: bytes, kind: str | None) -> list[bytes]:
     return list(ks.list_at(key))
 
 
-def _ordered(ks: Keyspace, key: bytes, elements: list[bytes], options: SortOptions) -> list[bytes]:
+def _ordered(
+    ks: Keyspace, key: bytes, elements: list[bytes], options: SortOptions, repeats: Repeats
+) -> list[bytes]:
     backwards = options.descending
     if options.by is None and options.alpha:
         return sorted(elements, reverse=backwards)
     if options.by is None:
         numbers = [_number(element) for element in elements]
         return _by_number(numbers, elements, backwards)
-    find = _finder(ks, key, options.by)
+    find = _finder(ks, key, options.by, repeats)
     weights = [find(element) for element in elements]
     if options.alpha:
         # An element without a weight comes first, before one whose weight is empty.
@@ -132,8 +153,9 @@ def weight_keys(ks: Keyspace, args: list[bytes]) -> list[bytes]:
     if not found or (kind := ks.kind(args[1])) not in ("list", "set", "zset"):
         return []
     options, parts = sort_options(args, may_store=True), [_parts(args[1], pattern) for _, pattern in found]
-    is_page = _is_page(kind, options)
-    elements = _slice(ks, args[1], kind, options) if is_page else _elements(ks, args[1], kind)
+    elements = _candidates(ks, args[1], kind, options)
+    if _lookup_bytes(options, elements) > REPEATED_MAX:
+        return []  # the command is refused before it reads one
     return [name_for(element) for name_for, _ in parts for element in elements]
 
 
@@ -146,7 +168,11 @@ def lookups(word: bytes, ks: Keyspace, args: list[bytes]) -> tuple[list[bytes], 
         return [], ()
     options = sort_options(args, may_store=True)
     is_all = word == b"BY" or (options.offset <= 0 and options.count < 0)
-    elements = _elements(ks, key, ks.kind(key)) if is_all else _chosen(ks, key, options)
+    if is_all:
+        elements = _elements(ks, key, ks.kind(key))
+        Repeats().spend(_lookup_bytes(options, elements))
+    else:
+        elements = _chosen(ks, key, options, Repeats())
     found = [(name_for(element), field) for name_for, field in parts for element in elements]
     return [name for name, _ in found], ((name, [field]) for name, field in found if field)
 
@@ -163,18 +189,24 @@ def _parts(key: bytes, pattern: bytes) -> tuple[Callable[[bytes], bytes], bytes]
     return lambda element: name_of(database, before + element + after), field
 
 
-def _finder(ks: Keyspace, key: bytes, pattern: bytes) -> Callable[[bytes], bytes | None]:
+def _finder(ks: Keyspace, key: bytes, pattern: bytes, repeats: Repeats) -> Callable[[bytes], bytes | None]:
     """A function from an element of `key` to what `pattern` leads to: `#` to itself, `a*b` to the string at
     the key with the element in the star's place, `a*b->field` to that field of the hash there, no star
     nowhere."""
-    if pattern == b"#":
-        return lambda element: element
-    if b"*" not in pattern:
-        return lambda element: None
     name_for, field = _parts(key, pattern)
-    if field:
-        return lambda element: _field_at(ks, name_for(element), field)
-    return lambda element: _string_at(ks, name_for(element))
+
+    def itself(element: bytes) -> bytes:
+        repeats.note((key, pattern, element), len(element))
+        return element
+
+    def find(element: bytes) -> bytes | None:
+        name = name_for(element)
+        value = _field_at(ks, name, field) if field else _string_at(ks, name)
+        if value is not None:
+            repeats.note((name, field), len(value))
+        return value
+
+    return itself if pattern == b"#" else find if b"*" in pattern else lambda element: None
 
 
 def _string_at(ks: Keyspace, key: bytes) -> bytes | None:

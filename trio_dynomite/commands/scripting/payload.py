@@ -8,6 +8,7 @@ from collections.abc import Iterable
 
 from trio_dynomite.commands.dump.payloads import sealed, unsealed
 from trio_dynomite.commands.dump.rdb import Code, Reader, string_bytes
+from trio_dynomite.commands.repeats import Repeats
 from trio_dynomite.errors import CommandError
 
 _VERSION = 10
@@ -21,7 +22,7 @@ def encode(codes: Iterable[bytes]) -> bytes:
 def decode(payload: bytes) -> list[bytes]:
     """Decode the sources of the libraries in `payload`. Raises CommandError."""
     body, _ = unsealed(payload)
-    reader = Reader(body)
+    reader = Reader(body, will_grow=Repeats().spend)
     codes = []
     while reader.at < len(body):
         kind = reader.number(1)

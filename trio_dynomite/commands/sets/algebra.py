@@ -15,20 +15,23 @@ from trio_dynomite.commands.sets.intsets import listed
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import ZERO, bulk, integer, set_of
 
+_FILTERS_MAX = 100
+"""Each filter calls the one before it, so a chain of all could overflow the stack of the process."""
+
 
 def sinter(ks: Keyspace, args: list[bytes]) -> bytes:
     """SINTER key [key ...]."""
-    return _reply(ks, _common(_views(ks, args[1:])))
+    return _reply(ks, _common(ks, args[1:]))
 
 
 def sunion(ks: Keyspace, args: list[bytes]) -> bytes:
     """SUNION key [key ...]."""
-    return _reply(ks, _united(_views(ks, args[1:])))
+    return _reply(ks, _united(ks, args[1:]))
 
 
 def sdiff(ks: Keyspace, args: list[bytes]) -> bytes:
     """SDIFF key [key ...]: the members of the first that no other has."""
-    return _reply(ks, _left(_views(ks, args[1:])))
+    return _reply(ks, _left(ks, args[1:]))
 
 
 def sinterstore(ks: Keyspace, args: list[bytes]) -> bytes:
@@ -52,7 +55,7 @@ def sintercard(ks: Keyspace, args: list[bytes]) -> bytes:
     if number > len(args) - 2:
         raise CommandError("ERR Number of keys can't be greater than number of args")
     limit = _limit(args[2 + number :])
-    members = _common(_views(ks, args[2 : 2 + number]))
+    members = _common(ks, args[2 : 2 + number])
     return integer(sum(1 for _ in islice(members, limit or None)))
 
 
@@ -69,24 +72,27 @@ def _limit(options: list[bytes]) -> int:
 
 
 def _views(ks: Keyspace, keys: list[bytes]) -> list[Set]:
-    return [ks.set_at(key) for key in keys]
+    """Return each set once: naming it again changes no union or intersection."""
+    return [*{key: ks.set_at(key) for key in keys}.values()]
 
 
-def _common(views: list[Set]) -> Iterable[bytes]:
+def _common(ks: Keyspace, keys: list[bytes]) -> Iterable[bytes]:
     """Iterate over the members that all sets have."""
-    smallest, *others = sorted(views, key=len)
+    smallest, *others = sorted(_views(ks, keys), key=len)
     members: Iterable[bytes] = smallest
-    for other in others:
+    for count, other in enumerate(others, 1):
         members = filter(other.__contains__, members)
+        if not count % _FILTERS_MAX:
+            members = list(members)
     return members
 
 
-def _united(views: list[Set]) -> Iterable[bytes]:
-    return set[bytes]().union(*views)
+def _united(ks: Keyspace, keys: list[bytes]) -> Iterable[bytes]:
+    return set[bytes]().union(*_views(ks, keys))
 
 
-def _left(views: list[Set]) -> Iterable[bytes]:
-    first, *others = views
+def _left(ks: Keyspace, keys: list[bytes]) -> Iterable[bytes]:
+    first, others = ks.set_at(keys[0]), _views(ks, keys[1:])
     members = set(first)
     for other in others:
         if len(other) < len(members):
@@ -101,15 +107,15 @@ def _reply(ks: Keyspace, members: Iterable[bytes]) -> bytes:
 
 
 def _store(
-    ks: Keyspace, args: list[bytes], operation: Callable[[list[Set]], Iterable[bytes]], event: str
+    ks: Keyspace, args: list[bytes], operation: Callable[[Keyspace, list[bytes]], Iterable[bytes]], event: str
 ) -> bytes:
     target = args[1]
     # A list, because the destination may be one of the sources.
-    members = list(operation(_views(ks, args[2:])))
+    members = list(operation(ks, args[2:]))
     if not members:
         delete_key(ks, target)
         return ZERO
-    ks.check_copy(len(members))
+    ks.check_copy(len(members), sum(map(len, members)))
     with ks.replacing(target):
         ks.set_at(target).add(members)
     if ks.wants_events:

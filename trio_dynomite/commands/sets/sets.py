@@ -116,7 +116,7 @@ def srandmember(ks: Keyspace, args: list[bytes]) -> bytes:
     view = ks.set_at(args[1])
     if not count:
         return EMPTY_ARRAY
-    return bulk_array(_distinct(view, count) if count > 0 else view.random(-count, distinct=False))
+    return bulk_array(_distinct(view, count) if count > 0 else ks.repeats().drawn(view, -count, len))
 
 
 def sscan(ks: Keyspace, args: list[bytes]) -> bytes:

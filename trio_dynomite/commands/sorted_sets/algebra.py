@@ -4,7 +4,8 @@ The smallest source comes first, as in Redis, because the order of additions aff
 score. Infinity minus infinity, and infinity times 0, count as 0. AGGREGATE COUNT is from Redis 8.8.
 """
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator
 from itertools import islice
 from math import isnan
 
@@ -13,6 +14,7 @@ from attrs import define, field, frozen
 from trio_dynomite.commands.keyspace import Keyspace, Scored, Set, SortedSet
 from trio_dynomite.commands.numeric import bounded_argument, integer_argument
 from trio_dynomite.commands.refusals import SYNTAX
+from trio_dynomite.commands.repeats import ELEMENT_BYTES
 from trio_dynomite.commands.sorted_sets.ranges import store
 from trio_dynomite.commands.sorted_sets.scores import score_argument, scored_array
 from trio_dynomite.errors import CommandError
@@ -69,6 +71,7 @@ _COMBINE: dict[bytes, Combine] = {b"SUM": _sum, b"MIN": min, b"MAX": max, b"COUN
 class _Request:
     """The parsed sources and options."""
 
+    keys: list[bytes]
     sources: list[Source]
     weights: list[float] = field(factory=list)
     combine: Combine = _sum
@@ -90,43 +93,43 @@ class _Request:
 def zunion(ks: Keyspace, args: list[bytes]) -> bytes:
     """ZUNION numkeys key [key ...] [WEIGHTS weight ...] [AGGREGATE SUM | MIN | MAX | COUNT] [WITHSCORES]."""
     request = _read(ks, args, 1, "zunion", {b"WEIGHTS", b"AGGREGATE", b"WITHSCORES"})
-    return _reply(ks, request, _union(request))
+    return _reply(ks, request, _union(ks, request))
 
 
 def zinter(ks: Keyspace, args: list[bytes]) -> bytes:
     """ZINTER numkeys key [key ...] [WEIGHTS weight ...] [AGGREGATE SUM | MIN | MAX | COUNT] [WITHSCORES]."""
     request = _read(ks, args, 1, "zinter", {b"WEIGHTS", b"AGGREGATE", b"WITHSCORES"})
-    return _reply(ks, request, _intersection(request))
+    return _reply(ks, request, _intersection(ks, request))
 
 
 def zdiff(ks: Keyspace, args: list[bytes]) -> bytes:
     """ZDIFF numkeys key [key ...] [WITHSCORES]: what the first has and no other."""
     request = _read(ks, args, 1, "zdiff", {b"WITHSCORES"})
-    return _reply(ks, request, _difference(request.sources))
+    return _reply(ks, request, _difference(request))
 
 
 def zunionstore(ks: Keyspace, args: list[bytes]) -> bytes:
     """ZUNIONSTORE destination numkeys key [key ...] [WEIGHTS …] [AGGREGATE SUM | MIN | MAX | COUNT]."""
     request = _read(ks, args, 2, "zunionstore", {b"WEIGHTS", b"AGGREGATE"})
-    return _store(ks, args[1], _union(request), "zunionstore")
+    return _store(ks, args[1], _union(ks, request), "zunionstore")
 
 
 def zinterstore(ks: Keyspace, args: list[bytes]) -> bytes:
     """ZINTERSTORE destination numkeys key [key ...] [WEIGHTS …] [AGGREGATE SUM | MIN | MAX | COUNT]."""
     request = _read(ks, args, 2, "zinterstore", {b"WEIGHTS", b"AGGREGATE"})
-    return _store(ks, args[1], _intersection(request), "zinterstore")
+    return _store(ks, args[1], _intersection(ks, request), "zinterstore")
 
 
 def zdiffstore(ks: Keyspace, args: list[bytes]) -> bytes:
     """ZDIFFSTORE destination numkeys key [key ...]."""
     request = _read(ks, args, 2, "zdiffstore", set())
-    return _store(ks, args[1], _difference(request.sources), "zdiffstore")
+    return _store(ks, args[1], _difference(request), "zdiffstore")
 
 
 def zintercard(ks: Keyspace, args: list[bytes]) -> bytes:
     """ZINTERCARD numkeys key [key ...] [LIMIT limit]."""
     request = _read(ks, args, 1, "zintercard", {b"LIMIT"})
-    return integer(sum(1 for _ in islice(_intersection(request), request.limit or None)))
+    return integer(sum(1 for _ in islice(_intersection(ks, request), request.limit or None)))
 
 
 def _read(ks: Keyspace, args: list[bytes], at: int, name: str, words: set[bytes]) -> _Request:
@@ -139,7 +142,8 @@ def _read(ks: Keyspace, args: list[bytes], at: int, name: str, words: set[bytes]
     if end > len(args):
         raise CommandError(SYNTAX)
     # Before the options: Redis looks at the types first.
-    request = _Request([_source(ks, key) for key in args[at + 1 : end]])
+    keys = args[at + 1 : end]
+    request = _Request(keys, [_source(ks, key) for key in keys])
     if end < len(args):
         _read_options(request, args[end:], words)
     return request
@@ -176,7 +180,23 @@ def _next(rest: Iterator[bytes]) -> bytes:
     return text
 
 
-def _union(request: _Request) -> Iterable[Scored]:
+def _further_passes(request: _Request) -> list[tuple[Source, int]]:
+    """Return the sources that are named more than twice, and how many more times.
+
+    Each time adds to the scores, with its own rounding, so none can be left out."""
+    sources = dict(zip(request.keys, request.sources, strict=True))
+    if len(sources) == len(request.keys):
+        return []
+    return [(sources[key], times - 2) for key, times in Counter(request.keys).items() if times > 2]
+
+
+def _pass_bytes(source: Source) -> int:
+    return sum([ELEMENT_BYTES + len(member) for member, _ in source.items()])
+
+
+def _union(ks: Keyspace, request: _Request) -> Iterable[Scored]:
+    if further := _further_passes(request):
+        ks.repeats().spend(sum([times * _pass_bytes(source) for source, times in further]))
     combine, scores = request.combine, dict[bytes, float]()
     for source, weight in request.weighted():
         for member, score in source.items():
@@ -185,9 +205,11 @@ def _union(request: _Request) -> Iterable[Scored]:
     return scores.items()
 
 
-def _intersection(request: _Request) -> Iterable[Scored]:
+def _intersection(ks: Keyspace, request: _Request) -> Iterable[Scored]:
     combine = request.combine
     (smallest, first_weight), *others = request.weighted()
+    if further := _further_passes(request):
+        ks.repeats().spend(sum([times for _, times in further]) * _pass_bytes(smallest))
     for member, score in smallest.items():
         total = _number(first_weight * score)
         for other, weight in others:
@@ -199,10 +221,9 @@ def _intersection(request: _Request) -> Iterable[Scored]:
             yield member, total
 
 
-def _difference(sources: Sequence[Source]) -> Iterable[Scored]:
-    first, *others = sources
-    left = dict(first.items())
-    for other in others:
+def _difference(request: _Request) -> Iterable[Scored]:
+    left = dict(request.sources[0].items())
+    for other in dict(zip(request.keys[1:], request.sources[1:], strict=True)).values():
         # Whichever is smaller is walked.
         if len(other) < len(left):
             for member, _ in other.items():

@@ -262,7 +262,7 @@ def store(ks: Keyspace, target: bytes, pairs: Sequence[Scored], event: str) -> b
     if not pairs:
         delete_key(ks, target)
         return ZERO
-    ks.check_copy(len(pairs))
+    ks.check_copy(len(pairs), sum([len(member) for member, _ in pairs]))
     with ks.replacing(target):
         ks.sorted_set_at(target).put(pairs)
     if ks.wants_events:

@@ -193,7 +193,10 @@ def zrandmember(ks: Keyspace, args: list[bytes]) -> bytes:
     view = ks.sorted_set_at(args[1])
     if not count:
         return EMPTY_ARRAY
-    drawn = view.random(abs(count), distinct=count > 0)
+    if count > 0:
+        drawn = view.random(count, distinct=True)
+    else:
+        drawn = ks.repeats().drawn(view, -count, lambda pair: len(pair[0]))
     return scored_array(drawn, ks.resp) if with_scores else bulk_array([member for member, _ in drawn])
 
 

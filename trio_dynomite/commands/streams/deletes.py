@@ -11,12 +11,14 @@ from attrs import define, field
 from trio_dynomite.commands.keyspace import Keyspace, Stream
 from trio_dynomite.commands.numeric import bounded_argument
 from trio_dynomite.commands.refusals import SYNTAX
+from trio_dynomite.commands.repeats import ELEMENT_BYTES
 from trio_dynomite.commands.streams.ids import id_arguments
 from trio_dynomite.data.entry_id import encode
 from trio_dynomite.data.stream import StreamBody
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import MINUS_ONE, ONE, array, integer
 
+_FREE_GROUPS = 16
 _POLICIES = (b"KEEPREF", b"DELREF", b"ACKED")
 _KEPT = integer(2)
 """The reply for an existing entry that a group still needs."""
@@ -26,6 +28,8 @@ _KEPT = integer(2)
 class _Deletion:
     """A deletion as planned before anything changes."""
 
+    present: set[int]
+    """The ids of the request that the stream has. A disk reads an entry to tell that."""
     replies: list[bytes] = field(factory=list)
     entries: dict[int, None] = field(factory=dict)
     """The ids of entries to delete."""
@@ -51,9 +55,16 @@ class _Deletion:
             return False
         if policy == b"DELREF":
             self.acknowledge(body.groups, body, entry_id)
-        if entry_id in body.entries:
+        if entry_id in self.present:
             self.entries[entry_id] = None
         return True
+
+
+def _planned(ks: Keyspace, body: StreamBody, policy: bytes, ids: list[int]) -> _Deletion:
+    """Begin a deletion. Raises CommandError if it would look for its ids in too many groups."""
+    if policy != b"KEEPREF" and len(body.groups) > _FREE_GROUPS:
+        ks.repeats().spend(len(ids) * (len(body.groups) - _FREE_GROUPS) * ELEMENT_BYTES)
+    return _Deletion(set(filter(body.entries.__contains__, set(ids))))
 
 
 def _arguments(rest: list[bytes]) -> tuple[bytes, list[int]]:
@@ -83,9 +94,9 @@ def xdelex(ks: Keyspace, args: list[bytes]) -> bytes:
     body = stream.body
     if body is None:
         return array([MINUS_ONE] * len(ids))
-    deletion = _Deletion()
+    deletion = _planned(ks, body, policy, ids)
     for entry_id in ids:
-        is_there = entry_id in body.entries and entry_id not in deletion.entries
+        is_there = entry_id in deletion.present and entry_id not in deletion.entries
         # DELREF also removes references to deleted entries.
         ends = (is_there or policy == b"DELREF") and deletion.delete_if_allowed(body, entry_id, policy)
         deletion.replies.append((ONE if ends else _KEPT) if is_there else MINUS_ONE)
@@ -101,7 +112,7 @@ def xackdel(ks: Keyspace, args: list[bytes]) -> bytes:
     body = stream.body
     if body is None or name not in body.groups:
         return array([MINUS_ONE] * len(ids))
-    deletion = _Deletion()
+    deletion = _planned(ks, body, policy, ids)
     for entry_id in ids:
         if deletion.is_pending(body, name, entry_id):
             deletion.acknowledge([name], body, entry_id)

@@ -9,6 +9,7 @@ from itertools import islice
 from trio_dynomite.commands.keyspace import Keyspace
 from trio_dynomite.commands.numeric import integer_argument
 from trio_dynomite.commands.refusals import NO_SUCH_KEY, wrong_subcommand
+from trio_dynomite.commands.repeats import Repeats
 from trio_dynomite.commands.streams.counters import lag
 from trio_dynomite.commands.streams.groups import no_such_group
 from trio_dynomite.commands.streams.ids import spelled
@@ -60,9 +61,8 @@ def xinfo_stream(ks: Keyspace, args: list[bytes]) -> bytes:
         return _facts(ks.resp, **facts)
     most = count or None
     facts["entries"] = entries_reply(body, islice(body.entries.irange(), most))
-    facts["groups"] = array(
-        [_full_group(body, name, group, most, ks.resp) for name, group in sorted(body.groups.items())]
-    )
+    groups, repeats = sorted(body.groups.items()), ks.repeats()
+    facts["groups"] = array([_full_group(body, *named, most, ks.resp, repeats) for named in groups])
     return _facts(ks.resp, **facts)
 
 
@@ -80,11 +80,13 @@ def _full_option(args: list[bytes]) -> int | None:
     return _FULL_COUNT if count < 0 else count
 
 
-def _full_group(body: StreamBody, name: bytes, group: Group, most: int | None, resp: int) -> bytes:
-    pending = [
-        array([bulk(spelled(entry_id)), bulk(consumer), integer(time_ms), integer(count)])
-        for entry_id, (consumer, time_ms, count) in islice(group.pending.items(), most)
-    ]
+def _full_group(
+    body: StreamBody, name: bytes, group: Group, most: int | None, resp: int, repeats: Repeats
+) -> bytes:
+    pending = []
+    for entry_id, (owner, time_ms, count) in islice(group.pending.items(), most):
+        repeats.note(owner, len(owner))
+        pending.append(array([bulk(spelled(entry_id)), bulk(owner), integer(time_ms), integer(count)]))
     consumers = [
         _full_consumer(group, consumer, most, resp) for _, consumer in sorted(group.consumers.items())
     ]

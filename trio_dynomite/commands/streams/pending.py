@@ -1,5 +1,6 @@
 """Pending entries, which are delivered but not acknowledged: XPENDING, XCLAIM and XAUTOCLAIM."""
 
+from collections import Counter
 from itertools import islice
 from typing import Any
 
@@ -10,7 +11,7 @@ from trio_dynomite.commands.numeric import INT64_MAX, bounded_argument, integer_
 from trio_dynomite.commands.refusals import SYNTAX, quoted
 from trio_dynomite.commands.streams.groups import find_group, see
 from trio_dynomite.commands.streams.ids import end_argument, id_argument, parse_id, spelled, start_argument
-from trio_dynomite.commands.streams.streams import entries_reply
+from trio_dynomite.commands.streams.streams import entries_reply, entry_bytes
 from trio_dynomite.data.entry_id import encode
 from trio_dynomite.data.stream import StreamBody
 from trio_dynomite.data.stream_groups import Group
@@ -52,12 +53,13 @@ def xpending(ks: Keyspace, args: list[bytes]) -> bytes:
             return EMPTY_ARRAY
         ids = consumer.pending
     chosen = ids.irange(start, end) if start <= end else ()
-    replies = (
-        _pending_reply(entry_id, *group.pending[entry_id], ks.now_ms)
-        for entry_id in chosen
-        if not idle_ms or ks.now_ms - group.pending[entry_id][1] >= idle_ms
-    )
-    return array(list(islice(replies, count)))
+    idle = (one for one in chosen if not idle_ms or ks.now_ms - group.pending[one][1] >= idle_ms)
+    replies, repeats = [], ks.repeats()
+    for entry_id in islice(idle, count):
+        owner, time_ms, deliveries = group.pending[entry_id]
+        repeats.note(owner, len(owner))
+        replies.append(_pending_reply(entry_id, owner, time_ms, deliveries, ks.now_ms))
+    return array(replies)
 
 
 def _summary(ks: Keyspace, group: Group) -> bytes:
@@ -105,6 +107,9 @@ def xclaim(ks: Keyspace, args: list[bytes]) -> bytes:
     idle_ms = _idle(args[4], "XCLAIM")
     claim = _claim_options(args, ks.now_ms)
     taken, counts, lost = _claimable(body, group, claim, idle_ms)
+    if len(taken) > len(counts) and not claim.justid:
+        again = [(times - 1) * entry_bytes(body, entry_id) for entry_id, times in Counter(taken).items()]
+        ks.repeats().spend(sum(again))
     reply = _claimed_reply(body, taken, justid=claim.justid)
     if claim.last_id > group.last_id:
         stream.change(b"group", name, encode(claim.last_id), group.entries_read)
@@ -124,9 +129,10 @@ def _claimable(
     taken: list[int] = []
     counts: dict[int, int] = {}
     lost: dict[int, None] = {}
+    present = set(filter(body.entries.__contains__, set(claim.ids)))  # a disk reads the entry for that
     for entry_id in claim.ids:
         pending = group.pending.get(entry_id)
-        if entry_id not in body.entries:
+        if entry_id not in present:
             if pending is not None:
                 lost[entry_id] = None
             continue

@@ -4,6 +4,7 @@ A request with BLOCK that finds nothing answers BLOCKED and runs again when a ke
 something else then, so `resolve_ids` puts the id in its place that it means now.
 """
 
+from collections import Counter
 from collections.abc import Iterable
 from functools import partial
 from itertools import chain, islice, starmap
@@ -14,7 +15,7 @@ from trio_dynomite.commands.streams.counters import read_after
 from trio_dynomite.commands.streams.groups import no_group, see
 from trio_dynomite.commands.streams.ids import id_argument, spelled
 from trio_dynomite.commands.streams.read_options import Reading, parse
-from trio_dynomite.commands.streams.streams import entries_reply, entry_reply
+from trio_dynomite.commands.streams.streams import entries_reply, entry_bytes, entry_reply
 from trio_dynomite.data.databases import key_of
 from trio_dynomite.data.entry_id import ID_MAX, encode
 from trio_dynomite.data.excerpts import Extent, new_entries
@@ -79,6 +80,8 @@ def xread(ks: Keyspace, args: list[bytes]) -> bytes:
         after = _after(stream.body, text)
         if stream.body is not None and stream.body.top_id > after:
             asked.append((key, stream, after))
+    if len(asked) > 1:
+        _count_repeats(ks, reading, [(key, after) for key, _, after in asked])
     found, left = [], LONG
     for key, stream, after in asked:
         ids = list(islice(stream.body.entries.irange(after + 1), min(reading.count or left + 1, left + 1)))
@@ -87,6 +90,33 @@ def xread(ks: Keyspace, args: list[bytes]) -> bytes:
             return long_reply(ks, partial(_pieces, ks, asked, reading.count))
         found.append((key, entries_reply(stream.body, ids)))
     return _answer(ks, reading, found)
+
+
+def _count_repeats(ks: Keyspace, reading: Reading, asked: list[tuple[bytes, int]]) -> None:
+    """Count the entries of streams that are named again, each with the id after which it is read."""
+    repeats, bodies = ks.repeats(), dict[bytes, StreamBody]()
+    named, deliveries = Counter[bytes](), Counter[bytes]()
+    for key, after in asked:
+        named[key] += 1
+        if after == ID_MAX:  # `>` delivers each entry once
+            deliveries[key] += 1
+        elif named[key] > 1:
+            if key not in bodies:
+                bodies[key] = ks.stream_at(key).body
+            for entry_id in _ids_after(bodies[key], reading, after, deliveries[key]):
+                repeats.spend(entry_bytes(bodies[key], entry_id))
+
+
+def _ids_after(body: StreamBody, reading: Reading, after: int, deliveries: int) -> Iterable[int]:
+    """Return the ids that XREAD gives, or a consumer's history after so many reads of new entries."""
+    if reading.group is None:
+        return islice(body.entries.irange(after + 1), reading.count)
+    group = body.groups[reading.group]
+    consumer = group.consumers.get(reading.consumer)
+    own = () if consumer is None else consumer.pending.irange(after + 1)
+    first = max(after, group.last_id) + 1
+    new = body.entries.irange(first) if deliveries and first <= ID_MAX else ()
+    return islice(chain(own, new), reading.count)
 
 
 def _pieces(ks: Keyspace, asked: list[tuple[bytes, Stream, int]], most: int | None) -> Pieces:
@@ -124,6 +154,8 @@ def xreadgroup(ks: Keyspace, args: list[bytes]) -> bytes:
         after = after_in_group(text)
         asked.append((key, after))
         waits = waits and after == ID_MAX and body.top_id <= body.groups[group].last_id
+    if len(asked) > 1:
+        _count_repeats(ks, reading, asked)
     found = []
     for key, after in asked:
         entries = _serve(ks, reading, key, after, waits=waits)

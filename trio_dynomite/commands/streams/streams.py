@@ -12,6 +12,7 @@ from trio_dynomite.commands.keyspace import Keyspace
 from trio_dynomite.commands.long_replies import LONG, long_array
 from trio_dynomite.commands.numeric import integer_argument
 from trio_dynomite.commands.refusals import NO_SUCH_KEY, SYNTAX, wrong_arity
+from trio_dynomite.commands.repeats import ELEMENT_BYTES
 from trio_dynomite.commands.streams.ids import (
     end_argument,
     id_argument,
@@ -50,6 +51,12 @@ def entries_reply(body: StreamBody, ids: Iterable[int]) -> bytes:
     """Encode the entries with these ids, all of which exist."""
     ids = list(ids)
     return array(list(map(entry_reply, ids, map(body.entries.get, ids), strict=True)))
+
+
+def entry_bytes(body: StreamBody, entry_id: int) -> int:
+    """Return what an entry costs in a reply, as `repeats.py` counts. It may have been deleted."""
+    fields = body.entries.get(entry_id) or ()
+    return ELEMENT_BYTES * (1 + len(fields)) + sum(map(len, fields))
 
 
 def xadd(ks: Keyspace, args: list[bytes]) -> bytes:

@@ -20,6 +20,9 @@ _NOT_STRINGS = "ERR The specified keys must contain string values"
 _LEN_AND_IDX = "ERR If you want both the length and indexes, please just use IDX."
 _TOO_LARGE = "ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len"
 _CELL_BYTES = 4
+_LENGTH_MAX = 1 << 20
+"""Beside a short string, the table allows a very long one. But the way back takes a step for each byte."""
+_TOO_LONG = f"ERR LCS without LEN takes strings of up to {_LENGTH_MAX} bytes"
 
 
 @define
@@ -49,7 +52,9 @@ def lcs(ks: Keyspace, args: list[bytes]) -> bytes:
         raise CommandError(_TOO_LARGE)
     if options.length:
         return integer(lcs_length(left, right))
-    runs = lcs_runs(left, right)
+    if left and right and max(len(left), len(right)) > _LENGTH_MAX:
+        raise CommandError(_TOO_LONG)
+    runs = lcs_runs(left, right) if left and right else []
     if options.indexes:
         return _index_reply(runs, options, ks.resp)
     return bulk(b"".join([left[run.left : run.left + run.length] for run in reversed(runs)]))

@@ -8,7 +8,7 @@ from trio_dynomite.commands.numeric import bounded_argument, integer_argument
 from trio_dynomite.commands.options import GETEX_WORDS, SET_WORDS, Options, expires_ms, parse_options
 from trio_dynomite.commands.refusals import OFFSET_OUT_OF_RANGE, SYNTAX, check_size, wrong_arity
 from trio_dynomite.errors import CommandError
-from trio_dynomite.protocol.replies import EMPTY_BULK, NULL, OK, ONE, ZERO, array, bulk, integer
+from trio_dynomite.protocol.replies import EMPTY_BULK, NULL, OK, ONE, ZERO, bulk, integer, values_reply
 
 _MSETEX_WORDS = SET_WORDS - {b"GET", b"IFEQ"}
 _PAIRS_MAX = 2**31 - 1
@@ -159,15 +159,14 @@ def _set_until(ks: Keyspace, args: list[bytes], expires_ms: int) -> bytes:
 
 def mget(ks: Keyspace, args: list[bytes]) -> bytes:
     """MGET key [key ...]; a key of another type is answered as if it were absent."""
-    null = NULL[ks.resp]
-    replies = []
-    for key in args[1:]:
+
+    def read(key: bytes) -> bytes | None:
         try:
-            value = ks.get(key)
+            return ks.get(key)
         except CommandError:
-            value = None
-        replies.append(null if value is None else bulk(value))
-    return array(replies)
+            return None
+
+    return values_reply(ks.repeats().values(args[1:], read), ks.resp)
 
 
 def mset(ks: Keyspace, args: list[bytes]) -> bytes:
@@ -222,10 +221,7 @@ def setrange(ks: Keyspace, args: list[bytes]) -> bytes:
     if not piece:
         return integer(size)
     check_size(offset + len(piece), ks.string_max)
-    if value is None:
-        ks.put_built(key, bytes(offset) + piece)
-    else:
-        ks.patch(key, b"setrange", offset, piece)
+    ks.set_range(key, None if value is None else size, offset, piece)
     if ks.wants_events:
         ks.event("setrange", key)
     return integer(max(size, offset + len(piece)))
@@ -262,7 +258,7 @@ def msetex(ks: Keyspace, args: list[bytes]) -> bytes:
         raise CommandError(SYNTAX)
     options = parse_options(args, end, _MSETEX_WORDS)
     expires_ms = options.expires_ms(ks.now_ms, "msetex")
-    if not all(_condition_holds(ks, key, options) for key in args[2:end:2]):
+    if not all(_condition_holds(ks, key, options) for key in dict.fromkeys(args[2:end:2])):
         return ZERO
     for key, value in zip(args[2:end:2], args[3:end:2], strict=True):
         ks.put(key, value, ks.expires_ms(key) if options.lifetime == b"KEEPTTL" else expires_ms)

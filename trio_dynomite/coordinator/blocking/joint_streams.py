@@ -29,18 +29,22 @@ def fix_ids(router: Router, xread: Request, parts: list[list[bytes]], then: Then
         for at, key in enumerate(reading.keys)
         if reading.ids[at] == b"$"
     ]
+    keys = {key: None for _, _, key in places}
 
     def found(replies: list[bytes]) -> None:
-        for (part, at, _), reply in zip(places, replies, strict=True):
+        last_ids = {}
+        for key, reply in zip(keys, replies, strict=True):
             if is_error(reply):
                 then(reply)
                 return
             entries = elements(reply)
-            part[at] = elements(entries[0])[0].split()[1] if entries else b"0-0"
+            last_ids[key] = elements(entries[0])[0].split()[1] if entries else b"0-0"
+        for part, at, key in places:
+            part[at] = last_ids[key]
         then(None)
 
     of_key = router.table.of_key
-    reads = [(of_key(key), [b"XREVRANGE", key, b"+", b"-", b"COUNT", b"1"]) for _, _, key in places]
+    reads = [(of_key(key), [b"XREVRANGE", key, b"+", b"-", b"COUNT", b"1"]) for key in keys]
     DoubleRead(router, reads, xread.read_level, xread.resp, found).start()
 
 

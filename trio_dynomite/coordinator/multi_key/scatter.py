@@ -12,6 +12,7 @@ from attrs import define, field
 
 from trio_dynomite.cluster.replication.batch import Waiter, is_undone, nothing_done, partly_done
 from trio_dynomite.commands.refusals import wrong_arity
+from trio_dynomite.commands.repeats import Repeats
 from trio_dynomite.commands.spec import CommandSpec, Routing
 from trio_dynomite.coordinator.requests import primary_reads
 from trio_dynomite.coordinator.requests.double_read import DoubleRead
@@ -19,6 +20,7 @@ from trio_dynomite.coordinator.requests.internal_commands import may_change
 from trio_dynomite.coordinator.requests.lanes import NO_LANES
 from trio_dynomite.coordinator.requests.request import NOBODY, Request
 from trio_dynomite.coordinator.requests.request_id import UNDONE
+from trio_dynomite.errors import CommandError
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.arrays import elements
 from trio_dynomite.protocol.replies import OK, array, error, integer, is_error
@@ -65,6 +67,7 @@ class Scatter:
     """A command that runs in parts."""
 
     spec: CommandSpec
+    args: list[bytes]
     caller: Caller
     parts: list[Part] = field(factory=list)
     missing: int = 0
@@ -85,10 +88,10 @@ class Scatter:
             if not self.spec.write or not replies:
                 return None
             replies.append(nothing_done("the ring has changed meanwhile"))
-        return _joined(self.spec, [part.keys_at for part in parts], replies)
+        return _joined(self.spec, self.args, [part.keys_at for part in parts], replies)
 
 
-def _joined(spec: CommandSpec, places: Iterable[list[int]], replies: list[bytes]) -> bytes:
+def _joined(spec: CommandSpec, args: list[bytes], places: Iterable[list[int]], replies: list[bytes]) -> bytes:
     """Join the replies of all parts. `places` has the `keys_at` of each."""
     if (failure := failure_of(replies, may_change(spec))) is not None:
         return failure
@@ -96,10 +99,13 @@ def _joined(spec: CommandSpec, places: Iterable[list[int]], replies: list[bytes]
         return integer(sum([int(reply[1:-2]) for reply in replies]))
     if spec.routing is Routing.SCATTER:
         return OK
-    placed: dict[int, bytes] = {}
+    keys, found = spec.keys(args), dict[bytes, bytes]()
     for keys_at, reply in zip(places, replies, strict=True):
-        placed.update(zip(keys_at, elements(reply), strict=True))
-    return array([placed[at] for at in sorted(placed)])
+        found.update(zip([keys[at] for at in keys_at], elements(reply), strict=True))
+    try:
+        return array(Repeats().values(keys, found.__getitem__))
+    except CommandError as refusal:
+        return error(str(refusal))
 
 
 def failure_of(replies: list[bytes], is_write: bool) -> bytes | None:
@@ -129,7 +135,7 @@ def submit(router: Router, spec: CommandSpec, args: list[bytes], caller: Caller)
         return UNDONE  # the ring has changed
     if spec.write and (reason := shortfall_of(groups, caller.write_level)) is not None:
         return nothing_done(reason)
-    scatter = Scatter(spec, caller, missing=len(groups))
+    scatter = Scatter(spec, args, caller, missing=len(groups))
     for replica_set, keys_at in groups.items():
         some = _part_args(spec, args, keys_at)
         part = Part.of(caller, spec, some, NOBODY, replica_set=replica_set, whole=scatter, keys_at=keys_at)
@@ -159,7 +165,7 @@ def read_atomically(router: Router, spec: CommandSpec, args: list[bytes], caller
     waiter = caller.stall()
 
     def answer(replies: list[bytes]) -> None:
-        waiter.done(_joined(spec, [keys_at for _, keys_at in parts], replies))
+        waiter.done(_joined(spec, args, [keys_at for _, keys_at in parts], replies))
 
     lanes = NO_LANES if caller.lanes is None else caller.lanes
     DoubleRead(router, reads, caller.read_level, caller.resp, answer, lanes).start()
@@ -173,9 +179,11 @@ def shortfall_of(replica_sets: Iterable[ReplicaSet], level: Level) -> str | None
 
 
 def _group(router: Router, spec: CommandSpec, args: list[bytes]) -> dict[ReplicaSet, list[int]]:
+    """Return the places of the keys of each replica set. A value is fetched only once."""
     groups: dict[ReplicaSet, list[int]] = {}
-    of_key = router.table.of_key
-    for at, key in enumerate(spec.keys(args)):
+    of_key, keys = router.table.of_key, spec.keys(args)
+    places: Iterable[tuple[bytes, int]] = zip(keys, range(len(keys)), strict=True)
+    for key, at in dict(places).items() if spec.routing is Routing.GATHER else places:
         groups.setdefault(of_key(key), []).append(at)
     return groups
 

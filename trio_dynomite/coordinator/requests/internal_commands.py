@@ -18,9 +18,11 @@ from trio_dynomite.commands.keys.sort_options import sort_keys
 from trio_dynomite.commands.keyspace import BLOCKED
 from trio_dynomite.commands.memcached.specs import MEMCACHED_SPECS
 from trio_dynomite.commands.numeric import parse_int64
+from trio_dynomite.commands.repeats import UNCOUNTED
 from trio_dynomite.commands.scripting.declared import uses_declared_keys_only
 from trio_dynomite.commands.spec import CommandSpec, Lua, Routing
 from trio_dynomite.commands.table import TABLE, find, lookup
+from trio_dynomite.commands.transaction_replies import TransactionReplies
 from trio_dynomite.coordinator.requests.versions import has_changed, version
 from trio_dynomite.data.databases import name_of
 from trio_dynomite.data.effect import pack_record
@@ -276,7 +278,43 @@ def _run_all(ks: Any, commands: list[bytes | list[bytes]], *, may_write: bool) -
         return entry if isinstance(entry, bytes) else _run(ks, entry)
 
     native = ks.scripts and ks.scripts.native_calls(ks, may_write)
-    return native.run_all(ks, commands, run) if native else array([*map(run, commands)])
+    start, done, last_size = native.run_all(ks, commands, run) if native else _run_uncounted(commands, run)
+    return start if done == len(commands) else _run_counted(ks, commands, done, last_size, start)
+
+
+def _run_uncounted(
+    commands: list[bytes | list[bytes]], run: Callable[[bytes | list[bytes]], bytes]
+) -> tuple[bytes, int, int]:
+    """As `run_all` in `native/script_calls.pyx`."""
+    replies, size = [b"*%d\r\n" % len(commands)], 0
+    for entry in commands:
+        if size > UNCOUNTED:
+            break
+        replies.append(run(entry))
+        size += len(replies[-1])
+    return b"".join(replies), len(replies) - 1, len(replies[-1])
+
+
+def _run_counted(
+    ks: Any, commands: list[bytes | list[bytes]], done: int, last_size: int, start: bytes
+) -> bytes:
+    """Run the commands after the first `done`, whose replies are in `start`, and return the whole array."""
+    replies, counted = [start], TransactionReplies(ks)
+    try:
+        last = commands[done - 1]
+        if isinstance(last, list) and (spec := INTERNAL.get(last[0]) or find(last)) is not None:
+            counted.note(spec, last, last_size)
+        for entry in commands[done:]:
+            if isinstance(entry, bytes) or (spec := INTERNAL.get(entry[0]) or find(entry)) is None:
+                replies.append(entry if isinstance(entry, bytes) else _run(ks, entry))
+            elif (refusal := counted.refusal(spec, entry)) is not None:
+                replies.append(refusal)
+            else:
+                replies.append(_run(ks, entry))
+                counted.note(spec, entry, len(replies[-1]))
+    finally:
+        counted.close()
+    return b"".join(replies)
 
 
 def uses_of(requests: Iterable[list[bytes]], database: int = 0) -> Iterator[tuple[bytes, Use]]:

@@ -12,6 +12,7 @@ from attrs import define, field
 
 from trio_dynomite.commands.memcached import specs
 from trio_dynomite.commands.memcached.meta import AGAIN, WRITING
+from trio_dynomite.commands.repeats import Repeats
 from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.commands.table import TABLE
 from trio_dynomite.coordinator.multi_key.atomic import submit_transaction
@@ -23,7 +24,7 @@ from trio_dynomite.data.databases import name_of
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.memcached_lines import Request
 from trio_dynomite.protocol.memcached_words import ERROR
-from trio_dynomite.protocol.replies import is_error
+from trio_dynomite.protocol.replies import error, is_error
 from trio_dynomite.server.deferred import finished_by, intercept, reply_of
 from trio_dynomite.server.memcached import information
 
@@ -74,7 +75,30 @@ def _touching(spec: CommandSpec) -> Answer:
 
 
 def _several(session: MemcachedSession, spec: CommandSpec, requests: list[list[bytes]]) -> bytes | None:
-    """Run a get of several keys. At the quorum levels it is atomic, unless they have two homes."""
+    """Run a get of several keys. Each item is fetched once, however often it is named."""
+    distinct = [*{args[0]: args for args in requests}.values()]
+    if len(distinct) == len(requests):
+        return _distinct(session, spec, requests)
+    finish = partial(_with_repeats, [args[0] for args in requests])
+    return finished_by(session.connection, partial(_distinct, session, spec, distinct), finish)
+
+
+def _with_repeats(keys: list[bytes], reply: bytes) -> bytes:
+    """Turn the reply for distinct keys into that for `keys`."""
+    items, at = dict[bytes, bytes](), 0
+    while reply.startswith(b"VALUE ", at):
+        start, at = at, reply.index(b"\n", at) + 1
+        _, key, _, size, *_ = reply[start : at - 2].split(b" ")
+        at += int(size) + 2
+        items[key] = reply[start:at]
+    try:
+        return b"".join([*filter(None, Repeats().values(keys, items.get)), reply[at:]])
+    except CommandError as refusal:
+        return error(str(refusal))
+
+
+def _distinct(session: MemcachedSession, spec: CommandSpec, requests: list[list[bytes]]) -> bytes | None:
+    """Run a get of distinct keys. At the quorum levels it is atomic, unless they have two homes."""
     connection, names = session.connection, [name_of(0, key) for key, *_ in requests]
     level, routers = connection.write_level if spec.write else connection.read_level, set[Router]()
     with suppress(CommandError):  # which the read of that key will say

@@ -1,0 +1,23 @@
+"""memcached's get may name an item several times, within the limit on repeated values."""
+
+import pytest
+
+from tests.conformance.native_subject import NativeSubject, asked, replies
+from trio_dynomite.commands.repeats import TOO_MUCH
+from trio_dynomite.native import why_missing
+
+
+@pytest.mark.parametrize("is_native", [False] if why_missing() else [False, True])
+@pytest.mark.parametrize("verb", [b"get", b"gat 0"])
+def test_a_get_repeats_items_up_to_the_limit(verb: bytes, is_native: bool) -> None:
+    subject = NativeSubject(is_native)
+    try:
+        asked(subject, subject.connect(), "SET a END", "SET b 2", "SETRANGE long 1000000 x")
+        wire = subject.connect(of_memcached=True)
+        a, b = b"VALUE a 0 3\r\nEND\r\n", b"VALUE b 0 1\r\n2\r\n"
+        assert replies(subject, wire, [verb + b" a none b a none\r\n"]) == a + b + a + b"END\r\n"
+        refusal = replies(subject, wire, [verb + b" long" * 200 + b"\r\n"])
+        assert refusal.startswith((b"SERVER_ERROR", b"CLIENT_ERROR"))
+        assert TOO_MUCH.removeprefix("ERR ").encode() in refusal
+    finally:
+        subject.close()
