@@ -54,6 +54,7 @@ from trio_dynomite.node import allocator, collector, store_factory
 from trio_dynomite.node.events import log_event
 from trio_dynomite.node.leftovers import uses_files
 from trio_dynomite.node.listeners import Listeners
+from trio_dynomite.node.memory_limits import fit_to_memory
 from trio_dynomite.node.raw import RawNode, assemble
 from trio_dynomite.node.record import Record
 from trio_dynomite.node.services import Services, unless_set
@@ -61,7 +62,7 @@ from trio_dynomite.node.sockets import make_hub
 from trio_dynomite.server.listener import endpoint
 from trio_dynomite.server.native import core_of
 from trio_dynomite.server.server import Server
-from trio_dynomite.server.statistics.memory import machine_bytes, resident_bytes
+from trio_dynomite.server.statistics.memory import resident_bytes
 from trio_dynomite.storage.files import disk_space
 from trio_dynomite.storage.last_run import update_write_counter
 from trio_dynomite.storage.start import FIRST_NOTE_S, NOTE_S
@@ -149,9 +150,7 @@ class NodeProcess:
         server.shared_users.open(
             read_users(folder), partial(write_users, folder), uses_files=uses_files(settings)
         )
-        coordinator.eviction.index_limit = coordinator.eviction.index_limit or _index_limit(
-            settings, self.name
-        )
+        fit_to_memory(raw, self.name)
         self.keeper = raw.keeper = store_factory.make_keeper(settings, coordinator)
         if self.keeper is not None:
             server.troubles.reasons["hints_unstored"] = self.keeper.failure
@@ -549,9 +548,3 @@ def _platform(name: str) -> str:
     if "KUBERNETES_SERVICE_HOST" in os.environ and os.environ.get("POD_NAME") == name:
         return KUBERNETES
     return SYSTEMD if "NOTIFY_SOCKET" in os.environ else ""
-
-
-def _index_limit(settings: Settings, name: str) -> int:
-    """Without a limit, the nodes of a machine share half of its memory for their indexes."""
-    hosts = [node.announced for node in settings.nodes if node.name == name]
-    return machine_bytes() // 2 // max(1, sum([node.announced in hosts for node in settings.nodes]))

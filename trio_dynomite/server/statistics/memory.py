@@ -2,6 +2,7 @@
 
 import os
 import resource
+import sys
 from contextlib import suppress
 from functools import cache
 from pathlib import Path
@@ -24,7 +25,17 @@ def peak_bytes() -> int:
 @cache
 def machine_bytes() -> int:
     """Return the memory of the machine, or less if a container or systemd limits this process."""
-    sizes = [os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")]
+    return min([os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES"), *_group_limits()])
+
+
+def cap_bytes() -> int:
+    """Return the memory that a container, systemd or `ulimit` allows this process."""
+    limits = [resource.getrlimit(kind)[0] for kind in (resource.RLIMIT_AS, resource.RLIMIT_DATA)]
+    return min([sys.maxsize, *_group_limits(), *[one for one in limits if one != resource.RLIM_INFINITY]])
+
+
+def _group_limits() -> list[int]:
+    sizes = []
     files = ["memory.max", "memory/memory.limit_in_bytes"]  # of versions 2 and 1 of control groups
     with suppress(OSError):
         own = Path(Path("/proc/self/cgroup").read_text().rpartition("0::/")[2].strip())
@@ -32,4 +43,4 @@ def machine_bytes() -> int:
     for file in files:
         with suppress(OSError, ValueError):  # without a limit, it says "max"
             sizes.append(int(Path("/sys/fs/cgroup", file).read_text()))
-    return min(sizes)
+    return sizes

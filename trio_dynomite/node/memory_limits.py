@@ -1,0 +1,28 @@
+"""Fit a node's limits to the memory that its process may use. Only a real process has these."""
+
+from trio_dynomite.commands.scripting.machine import Growth
+from trio_dynomite.config import Settings
+from trio_dynomite.node.raw import RawNode
+from trio_dynomite.server.statistics.memory import cap_bytes, machine_bytes, resident_bytes
+
+_COPIES = 8
+"""What a request writes is copied several times until it is stored, and the node needs memory, too."""
+_STRING_LEAST = 100 << 20
+"""The default of a cluster, whose nodes must agree."""
+
+
+def fit_to_memory(node: RawNode, name: str) -> None:
+    """Limit the indexes, the strings that commands make, and what one request writes."""
+    settings, scripts = node.server.settings, node.server.scripts
+    eviction, keyspace = node.coordinator.eviction, node.coordinator.keyspace
+    eviction.index_limit = eviction.index_limit or _index_limit(settings, name)
+    if settings.limits.bulk is None:
+        keyspace.string_max = min(keyspace.string_max, max(cap_bytes() // _COPIES, _STRING_LEAST))
+    keyspace.copied_max = max(min(cap_bytes(), machine_bytes()) // _COPIES, scripts.memory_max)
+    scripts.growth = Growth(keyspace.copied_max, resident_bytes)
+
+
+def _index_limit(settings: Settings, name: str) -> int:
+    """Without a limit, the nodes of a machine share half of its memory for their indexes."""
+    hosts = [node.announced for node in settings.nodes if node.name == name]
+    return machine_bytes() // 2 // max(1, sum([node.announced in hosts for node in settings.nodes]))
