@@ -60,6 +60,7 @@ cdef class Division:
     cdef bytes failure  # the error of the cluster with which one of them has ended
     cdef int missing  # the number of parts that wait
     cdef bytes reads  # its requests as they came, if they are several and all only read; else None
+    cdef int unlimited  # the requests that count in its client's window
     cdef bint is_void  # its replies are dropped, and Python takes those requests
     cdef int find(self, PyObject* replica_set, int need) noexcept
     cdef int part(self, PyObject* replica_set, int need) except -2
@@ -116,6 +117,7 @@ cdef class Client:
     cdef bint has_fetched  # it has waited for the records of its first request
     cdef list resumed  # the core's
     cdef Division division
+    cdef int window  # for a division with a write (`protocol/window.py`)
     cdef readonly bint is_closed
     cdef int64_t asked_ns  # when its last requests were read, and the number of those without a reply
     cdef int asked

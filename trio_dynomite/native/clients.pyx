@@ -22,6 +22,7 @@ from trio_dynomite.native.table cimport Command, Commands
 
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.replies import is_failure
+from trio_dynomite.protocol.window import NARROW
 
 cdef tuple _LEVELS = tuple(Level)
 cdef bytes _NO_QUORUM = b"-TIMEOUT DC_QUORUM: not enough replicas answered in time\r\n"
@@ -330,7 +331,7 @@ cdef class Client:
     def __init__(self, session, list resumed not None) -> None:
         """`resumed` is the core's list of clients with which Python has to go on."""
         self.session, self.resumed, self.fd = session, resumed, -1
-        self.until_ms = INFINITY
+        self.until_ms, self.window = INFINITY, NARROW
 
     def __dealloc__(self) -> None:
         release(&self.out)

@@ -39,6 +39,7 @@ from trio_dynomite.commands.long_replies import LongReply
 from trio_dynomite.commands.spec import MESSAGE
 from trio_dynomite.data.containers import is_on_disk
 from trio_dynomite.errors import TooLargeError
+from trio_dynomite.protocol.window import next_window
 
 cdef enum:  # beside `clients.Wait`
     DECLINED = -4  # Python takes the request
@@ -50,7 +51,6 @@ cdef enum:
     DC_QUORUM = 1
     UNKNOWN_BYTES = 1 << 12  # the size that is assumed for a reply that is not made yet
     WAITS_MAX = 4  # of one read's requests for their pushes
-    UNLIMITED_MAX = 32  # as in `postponed.py`: for a division with a write, which cannot run again
     AHEAD = 64  # requests whose records are fetched together
     PUSHED_BYTES = 1 << 16  # more unsent messages are left to Python, which limits them
     GROUP_BYTES = 4 * LONG_BYTES  # with more replies, the reads of a group go on one by one, within their limits
@@ -268,7 +268,7 @@ cdef class Core:
             writes = is_transaction or (asked is not None and asked.writes)
             if client.division is None:
                 divided, unlimited, has_write = at, 0, False
-            elif unlimited >= UNLIMITED_MAX and (has_write or writes):
+            elif unlimited >= client.window and (has_write or writes):
                 need = LATER
                 break
             if self.is_congested and replica_set is not None and self._waits_to_write(client, replica_set, &request):
@@ -345,7 +345,9 @@ cdef class Core:
             self.answered.append(client)
         if client.division is not None:
             client.division.kinds |= self.unanswered
-            if unlimited > 1 and not has_write:
+            if has_write:
+                client.division.unlimited = unlimited
+            elif unlimited > 1:
                 client.division.reads = divided[:at - divided]
             if not client.division.missing:
                 self._complete(client)
@@ -881,6 +883,8 @@ cdef class Core:
             if not client.out.size:
                 self.answered.append(client)
             client.division.write(client, self.failure_of, self.tallies.errors)
+            if client.division.unlimited > 1:
+                client.window = next_window(client.window, client.division.unlimited, client.out.size)
             if client.division.failure is not None and client.item_max is None:
                 client.hand_over()
                 client.session.connection.write_failed(client.division.kinds, client.division.failure)

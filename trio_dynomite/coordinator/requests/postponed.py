@@ -8,7 +8,7 @@ Reads of one key must run in order. So the later reads on that replica set are p
 have come back with a reply.
 
 Other requests that return values cannot be postponed: writes such as LPOP, reads that follow a write in its
-lane or its group, and those that run in parts. Only their number is limited.
+lane or its group, and those that run in parts. Only their number is limited, by `protocol/window.py`.
 """
 
 from bisect import insort
@@ -18,13 +18,13 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
+from trio_dynomite.protocol.window import NARROW, next_window
+
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
 HELD_BYTES = 16 << 20
 """With more replies that wait behind a missing one, a client's next commands wait, too."""
-_UNLIMITED_MAX = 32
-"""With so many requests that cannot be postponed, they wait for all replies."""
 _REPEATS = 64
 """So many postponed reads are sent at a time."""
 
@@ -39,6 +39,9 @@ class Postponed:
     """Its reads that are with other nodes, and follow no write."""
     _unlimited: int = 0
     """Its requests that cannot be postponed, since it last had all replies."""
+    _replied: int = 0
+    """Bytes of its replies since then."""
+    _window: int = NARROW
     _held: int = 0
     """Bytes of its replies that wait behind a missing one."""
     _reads: list[tuple[int, ReplicaSet, Callable[[], None]]] = field(factory=list)
@@ -51,7 +54,7 @@ class Postponed:
     @property
     def is_full(self) -> bool:
         """Whether the client's next commands must wait for replies."""
-        return self._held > HELD_BYTES or self._unlimited >= _UNLIMITED_MAX or bool(self._reads)
+        return self._held > HELD_BYTES or self._unlimited >= self._window or bool(self._reads)
 
     def note_unlimited(self) -> None:
         """Count a request that cannot be postponed."""
@@ -64,8 +67,11 @@ class Postponed:
     def release(self, replies: bytes, *, are_all: bool) -> None:
         """Count replies that have left the queue. Messages and short replies may never have been counted."""
         self._held = max(0, self._held - len(replies))
+        self._replied += len(replies)
         if are_all:
-            self._held = self._unlimited = 0
+            if self._unlimited:
+                self._window = next_window(self._window, self._unlimited, self._replied)
+            self._held = self._unlimited = self._replied = 0
 
     # Reads
 
