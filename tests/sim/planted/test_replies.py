@@ -56,7 +56,7 @@ def overtake(patch: pytest.MonkeyPatch) -> None:
     [
         (read_any_copy_under_watch, 9),
         (put_nothing_back, 9),
-        (tell_what_nobody_acknowledged, 53),
+        (tell_what_nobody_acknowledged, 110),
         (leave_half_of_a_script, 1),
         (follow_nobody, 3),
         (overtake, 38),
