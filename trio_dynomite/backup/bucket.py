@@ -2,6 +2,7 @@
 
 from base64 import b64encode
 from collections.abc import Callable
+from contextlib import suppress
 from functools import partial
 from hashlib import md5
 from typing import Any
@@ -77,7 +78,12 @@ class Bucket:
 
     def delete(self, name: str) -> None:
         """As in `Destination`."""
-        self._ask(name, "deleted", lambda s3: s3.delete_object(**self._at(name)))
+
+        def delete(s3: Any) -> None:
+            with suppress(s3.exceptions.NoSuchKey):  # Google Cloud Storage says so, unlike Amazon's S3
+                s3.delete_object(**self._at(name))
+
+        self._ask(name, "deleted", delete)
 
     def listed(self, folder: str = "") -> dict[str, Listed]:
         """As in `Destination`."""

@@ -10,7 +10,8 @@ from urllib.parse import parse_qs, urlsplit
 import pytest
 from botocore.config import Config
 
-from trio_dynomite.backup import bucket, catalog, patience, uploading
+from tests.unit.backup.test_backup_rules import backup, chunk
+from trio_dynomite.backup import bucket, catalog, manifest, patience, retention, uploading
 from trio_dynomite.backup.addresses import opened
 from trio_dynomite.backup.manifest import Chunk
 from trio_dynomite.errors import BackupError
@@ -35,6 +36,8 @@ class Handler(BaseHTTPRequestHandler):
             fault = "400 ExpiredToken"
         if self.command == "GET" and name in s3.archived:
             fault = "403 InvalidObjectState"
+        if self.command == "DELETE" and name not in s3.objects:  # as Google Cloud Storage answers
+            fault = fault or "404 NoSuchKey"
         if fault == "hang":
             self.rfile.read()
         if fault in ("hang", "close"):
@@ -45,6 +48,9 @@ class Handler(BaseHTTPRequestHandler):
         elif self.command == "PUT":
             s3.objects[name] = data
             s3.archived.discard(name)
+        elif self.command == "DELETE":
+            status = 204
+            del s3.objects[name]
         else:
             body = s3.objects[name] if name else self._page(query)
         self.send_response(status)
@@ -52,7 +58,7 @@ class Handler(BaseHTTPRequestHandler):
         self.end_headers()
         self.wfile.write(body[: len(body) // 2] if fault == "cut" else body)
 
-    do_PUT = do_GET  # noqa: N815
+    do_PUT = do_DELETE = do_GET  # noqa: N815
 
     def _page(self, query):
         s3, after = self.server, query.get("continuation-token", [""])[0]
@@ -135,6 +141,24 @@ def test_expired_credentials_fail_at_once_and_new_ones_are_used(s3, monkeypatch)
     with pytest.raises(BackupError, match="the credentials have expired"):
         destination.get("a")
     assert s3.now_s == 0
+
+
+def test_pruning_passes_over_an_object_that_is_already_gone(s3):
+    old, new = backup(1, "a", "b", "c"), backup(2, "new")
+    s3.objects = {f"{one.name}.json": manifest.encode(one) for one in (old, new)}
+    s3.objects |= {chunk(data): data.encode() for data in ("a", "b", "c", "new")}
+    del s3.objects[min(old.chunks)]
+
+    retention.prune(opened(ADDRESS), new, ["a"], keep=1)
+
+    assert {*s3.objects} == {f"{new.name}.json", chunk("new")}
+
+
+def test_a_deletion_fails_if_the_whole_bucket_is_missing(s3):
+    s3.faults = ["404 NoSuchBucket"]
+
+    with pytest.raises(BackupError, match=r"cannot be deleted.*NoSuchBucket"):
+        opened(ADDRESS).delete("a")
 
 
 async def test_what_a_failed_backup_has_sent_is_kept_unless_it_is_archived(s3, tmp_path):
