@@ -15,6 +15,10 @@ spec:
       # Neither may let the application read the cluster's secret.
       automountServiceAccountToken: false
       shareProcessNamespace: false
+      # With those of the containers, this meets the Pod Security Standard "restricted".
+      securityContext:
+        runAsNonRoot: true # so the application's image must name a user by its number
+        seccompProfile: { type: RuntimeDefault }
       initContainers:
         - name: proxy
           image: registry.example.com/trio-dynomite:0.6.0
@@ -28,16 +32,18 @@ spec:
             httpGet: { path: /readyz, port: 22222 }
             periodSeconds: 1
             failureThreshold: 600
+            terminationGracePeriodSeconds: 10
           readinessProbe:
             httpGet: { path: /readyz, port: 22222 }
           livenessProbe:
             httpGet: { path: /livez, port: 22222 }
+            terminationGracePeriodSeconds: 10 # a hung proxy would ignore SIGTERM for all of the pod's period
           resources:
             requests: { cpu: 100m, memory: 128Mi }
           securityContext:
-            runAsNonRoot: true
             readOnlyRootFilesystem: true
             allowPrivilegeEscalation: false
+            capabilities: { drop: [ALL] }
       containers:
         - name: shop
           image: registry.example.com/shop
@@ -47,3 +53,6 @@ spec:
                 secretKeyRef: { name: db, key: password }
             - name: REDIS_URL
               value: redis://:$(REDIS_PASSWORD)@127.0.0.1:6379
+          securityContext:
+            allowPrivilegeEscalation: false
+            capabilities: { drop: [ALL] }

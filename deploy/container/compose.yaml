@@ -7,9 +7,7 @@ name: trio-dynomite
 
 x-image: &image
   image: trio-dynomite
-  build:
-    context: ../..
-    dockerfile: deploy/container/Dockerfile
+  pull_policy: never # a registry's image of this name is not ours
   read_only: true
   tmpfs: /tmp
   cap_drop: [ALL]
@@ -26,6 +24,9 @@ services:
   # Makes the peer secret and the admin token once. At /data, its volume gets the image's user as its owner.
   secret:
     <<: *image
+    build: # only here, since parallel builds of one tag can fail
+      context: ../..
+      dockerfile: deploy/container/Dockerfile
     entrypoint:
       - sh
       - -c

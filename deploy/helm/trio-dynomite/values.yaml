@@ -51,7 +51,7 @@ serviceMonitor:
 
 # More of cluster.toml, by section; that file explains the values. They replace those that the chart would write.
 settings:
-  # Levels and engine are stated for pods of 0.5.0, which read the same files during an upgrade, and have other defaults.
+  # Levels and engine are stated for an image.tag of 0.5.0, which has other defaults.
   consistency:
     read: DC_QUORUM
     write: DC_QUORUM

@@ -41,9 +41,16 @@ def variables_of(container: dict[str, Any]) -> dict[str, str]:
     return {one["name"]: one.get("value", one["name"] * 2) for one in container["env"]}
 
 
+def config_of(objects: dict[str, Any]) -> dict[str, Any]:
+    """The ConfigMap that the first pod mounts."""
+    volumes = objects["StatefulSet/db-rack1"]["spec"]["template"]["spec"]["volumes"]
+    (name,) = [one["configMap"]["name"] for one in volumes if one["name"] == "config"]
+    return dict(objects[f"ConfigMap/{name}"])
+
+
 def file_of(objects: dict[str, Any], folder: Path) -> Path:
     path = folder / "cluster.toml"
-    path.write_text(objects["ConfigMap/db"]["data"]["db-rack1-0.toml"], encoding="utf-8")
+    path.write_text(config_of(objects)["data"]["db-rack1-0.toml"], encoding="utf-8")
     return path
 
 
@@ -86,10 +93,9 @@ def test_the_values_for_an_upgrade_keep_plain_text(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("has_values", [False, True])
-def test_a_pod_of_the_last_release_that_restarts_during_an_upgrade_keeps_its_storage_and_levels(
+def test_an_image_of_the_last_release_keeps_its_storage_and_levels_with_the_new_files(
     has_values: bool, tmp_path: Path
 ) -> None:
-    """It reads the new file, but has its former variables."""
     objects = render(**upgrade_values() if has_values else {})
     variables = variables_of(container_of(objects))
     variables.pop("TRIO_DYNOMITE__TLS__NAMES", None)
@@ -151,6 +157,14 @@ def test_nodes_listen_on_all_addresses_of_the_family(ipv6: bool, host: str, tmp_
 def test_helm_chart_renders_identically_each_time_with_an_existing_secret() -> None:
     values = {"existingSecret": "mine", "serviceMonitor": {"enabled": True}}
     assert render(**values) == render(**values)
+
+
+def test_other_files_get_another_name_and_only_they() -> None:
+    def name(**values: Any) -> str:
+        return str(config_of(render(**values))["metadata"]["name"])
+
+    assert name() == name(image={"tag": "other"})
+    assert len({name(), name(serviceMonitor={"enabled": True}), name(settings={"limits": {"clients": 9}})}) == 3
 
 
 def test_the_service_monitor_reads_each_node_once_as_a_viewer(tmp_path: Path) -> None:

@@ -133,6 +133,12 @@ def test_compose_publishes_the_ports_of_each_node(compose_settings: Settings) ->
         assert published == ports(settings, node) - {node.peer_port}
 
 
+def test_compose_builds_its_image_once_and_never_pulls_it() -> None:
+    services = yaml.safe_load(text(CONTAINER / "compose.yaml"))["services"]
+    assert {(one["image"], one["pull_policy"]) for one in services.values()} == {("trio-dynomite", "never")}
+    assert [name for name, one in services.items() if "build" in one] == ["secret"], "all nodes depend on it"
+
+
 def chart_configuration() -> str:
     """The file of one node, with something in the place of each template."""
     template = text(CHART / "templates" / "config.yaml").partition(".toml: |\n")[2]
@@ -159,6 +165,20 @@ def test_helm_chart_config_loads_and_matches_the_ports_and_probes_of_its_pods(tm
     assert len(probed) == 3
     assert {*probed} <= {(path, "admin") for path in PATHS}
     assert f"mountPath: {settings.storage.path}" in pods
+
+
+@pytest.mark.parametrize("path", [CHART / "templates" / "racks.yaml", TOP / "examples" / "sidecar.yaml"])
+@pytest.mark.parametrize("kind", ["startupProbe", "livenessProbe"])
+def test_a_failed_probe_does_not_wait_for_the_grace_period_of_the_pod(path: Path, kind: str) -> None:
+    (lines,) = re.findall(rf"^ {{10}}{kind}:\n((?: {{12}}.*\n)+)", text(path), re.MULTILINE)
+    assert 0 < yaml.safe_load(lines)["terminationGracePeriodSeconds"] <= 30
+
+
+def test_pods_mount_files_by_their_checksum_so_an_upgrade_changes_none() -> None:
+    pods, files = (text(CHART / "templates" / name) for name in ("racks.yaml", "config.yaml"))
+    (variable,) = re.findall(r"configMap:\n +name: \{\{ (\S+) \}\}", pods)
+    assert f'{variable} := include "configName" .' in pods
+    assert re.search(r'define "configName".*\n.*include "nodeFiles" \. \| sha256sum', files)
 
 
 def test_deployment_files_leave_the_primaries_setting_unset() -> None:
@@ -205,6 +225,19 @@ def test_the_unit_and_the_sidecar_of_the_proxy_match_its_command_line() -> None:
     assert options.admin_port == proxy["readinessProbe"]["httpGet"]["port"]
     assert proxy["image"].endswith(f":{__version__}")
     assert "peers" not in str(application)
+
+
+def test_the_sidecar_example_states_what_pod_security_restricted_requires() -> None:
+    pod = yaml.safe_load(text(TOP / "examples" / "sidecar.yaml"))["spec"]["template"]["spec"]
+    required = {
+        "runAsNonRoot": True,
+        "seccompProfile": {"type": "RuntimeDefault"},
+        "allowPrivilegeEscalation": False,
+        "capabilities": {"drop": ["ALL"]},
+    }
+    for container in (*pod["initContainers"], *pod["containers"]):
+        stated = pod["securityContext"] | container["securityContext"]
+        assert {name: stated.get(name) for name in required} == required
 
 
 def test_the_sidecar_needs_only_its_variable_to_use_tls(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -8,14 +8,46 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{ .Release.Name }}-nodes.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end }}
 
+{{- /* "true" if an object has the labels of this release. From a list: the top context, and the object. */ -}}
+{{- define "isOurs" -}}
+{{- $wanted := include "labels" (first .) | fromYaml }}
+{{- $labels := (last .).metadata.labels | default dict }}
+{{- if deepEqual $wanted (pick $labels "app.kubernetes.io/name" "app.kubernetes.io/instance") }}true{{ end }}
+{{- end }}
+
 {{- /* The StatefulSets that exist, as JSON: their replicas by name. `helm template` finds none. */ -}}
 {{- define "running" -}}
 {{- $found := dict }}
 {{- range (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items }}
-{{- $labels := .metadata.labels | default dict }}
-{{- $owner := list (get $labels "app.kubernetes.io/name") (get $labels "app.kubernetes.io/instance") }}
-{{- if deepEqual $owner (list $.Chart.Name $.Release.Name) }}
+{{- if include "isOurs" (list $ .) }}
 {{- $_ := set $found .metadata.name .spec.replicas }}
+{{- end }}
+{{- end }}
+{{- toJson $found }}
+{{- end }}
+
+{{- /*
+The names of the `configMaps` and `secrets` that nodes need to start again, as JSON. The StatefulSets count, too, since
+they may make a pod while the upgrade waits for a hook.
+*/ -}}
+{{- define "inUse" -}}
+{{- $found := dict "configMaps" list "secrets" list }}
+{{- $sets := (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items | default list }}
+{{- range concat $sets ((lookup "v1" "Pod" .Release.Namespace "").items | default list) }}
+{{- if include "isOurs" (list $ .) }}
+{{- $pod := (.spec.template).spec | default .spec }}
+{{- range $pod.volumes }}
+{{- if and (eq .name "config") .configMap }}
+{{- $_ := set $found "configMaps" (append $found.configMaps .configMap.name | uniq) }}
+{{- end }}
+{{- end }}
+{{- range $pod.containers }}
+{{- range .env }}
+{{- with (.valueFrom).secretKeyRef }}
+{{- $_ := set $found "secrets" (append $found.secrets .name | uniq) }}
+{{- end }}
+{{- end }}
+{{- end }}
 {{- end }}
 {{- end }}
 {{- toJson $found }}

@@ -1,3 +1,34 @@
+{{- /*
+A file needs the variables, volumes and image of its own revision, and an upgrade gives those only to new pods. So no
+ConfigMap ever changes: other files get another name, and the former ones stay while a pod may mount them.
+*/ -}}
+{{- $files := dict }}
+{{- range (include "inUse" . | fromJson).configMaps }}
+{{- $former := lookup "v1" "ConfigMap" $.Release.Namespace . }}
+{{- if and $former (include "isOurs" (list $ $former)) }}
+{{- $_ := set $files . (toYaml $former.data | nindent 2) }}
+{{- end }}
+{{- end }}
+{{- $_ := set $files (include "configName" .) (include "nodeFiles" .) }}
+{{- range $name, $data := $files }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $name }}
+  labels: {{- include "labels" $ | nindent 4 }}
+  annotations: # Argo CD renders without `lookup`, and would delete the former ones
+    argocd.argoproj.io/sync-options: Prune=false
+    argocd.argoproj.io/compare-options: IgnoreExtraneous
+data: {{- $data }}
+{{- end }}
+
+{{- define "configName" -}}
+{{ .Release.Name }}-{{ include "nodeFiles" . | sha256sum | trunc 10 }}
+{{- end }}
+
+{{- /* The file of each pod, as YAML. */ -}}
+{{- define "nodeFiles" -}}
 {{- /* The last slots of the nodes of a rack. They count until the ring has a plan (resizing.yaml). */ -}}
 {{- $tokens := list 16383 8191 4095 12287 2047 10239 6143 14335 1023 9215 5119 13311 3071 11263 7167 15359 -}}
 {{- if not (has (int .Values.nodesPerRack) (list 1 2 4 8 16)) }}
@@ -33,12 +64,6 @@
 {{- $viewer := dict "name" "prometheus" "role" "viewer" "token" (dict "env" "VIEWER_TOKEN") }}
 {{- $_ := set $admin "tokens" (append ($admin.tokens | default list) $viewer) }}
 {{- end }}
-apiVersion: v1
-kind: ConfigMap
-metadata:
-  name: {{ .Release.Name }}
-  labels: {{- include "labels" . | nindent 4 }}
-data:
 {{- $domain := include "domain" . }}
 {{- range $rack := until (int .Values.racks) }}
 {{- range $index := until (int $.Values.nodesPerRack) }}
@@ -97,5 +122,6 @@ data:
     shard_port = 16379
     peer_port = 8101
     admin_port = 22222
+{{- end }}
 {{- end }}
 {{- end }}

@@ -1,3 +1,4 @@
+{{- $config := include "configName" . }}
 {{- range $number := until (int .Values.racks) }}
 {{- $rack := printf "rack%d" (add1 $number) }}
 ---
@@ -104,7 +105,6 @@ spec:
             - { name: TRIO_DYNOMITE__TLS__CERT, value: /certs/tls.crt }
             - { name: TRIO_DYNOMITE__TLS__KEY, value: /certs/tls.key }
             {{- else if not (deepEqual (($.Values.settings).tls).ports list) }}
-            # Not in the files, since pods of 0.5.0 read those during an upgrade, and refuse this setting.
             - { name: TRIO_DYNOMITE__TLS__NAMES, value: {{ include "tlsNames" $ | quote }} }
             {{- end }}
           {{- with ($.Values.backup).existingSecret }}
@@ -131,6 +131,7 @@ spec:
               port: admin
             periodSeconds: 5
             failureThreshold: 360
+            terminationGracePeriodSeconds: 10
           livenessProbe:
             httpGet:
               path: /livez
@@ -138,6 +139,7 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+            terminationGracePeriodSeconds: 10 # a hung node would ignore SIGTERM for all of the pod's period
           readinessProbe:
             httpGet:
               path: /readyz
@@ -183,7 +185,7 @@ spec:
         {{- end }}
         - name: config
           configMap:
-            name: {{ $.Release.Name }}
+            name: {{ $config }}
         - name: tmp
           emptyDir: {}
   volumeClaimTemplates:

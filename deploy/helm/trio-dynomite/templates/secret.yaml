@@ -1,5 +1,9 @@
-{{- if not .Values.existingSecret }}
-{{- $old := (lookup "v1" "Secret" .Release.Namespace .Release.Name).data | default dict }}
+{{- /* A pod reads the secret again when its container restarts, so an upgrade removes nothing that one may need. */ -}}
+{{- $found := lookup "v1" "Secret" .Release.Namespace .Release.Name }}
+{{- $old := $found.data | default dict }}
+{{- $release := dig "metadata" "annotations" "meta.helm.sh/release-name" "" $found }}
+{{- $isOurs := and (eq $release .Release.Name) (include "isOurs" (list . $found)) }}
+{{- if or (not .Values.existingSecret) (and $isOurs (has .Release.Name (include "inUse" . | fromJson).secrets)) }}
 apiVersion: v1
 kind: Secret
 metadata:
@@ -9,7 +13,7 @@ data:
   password: {{ $old.password | default (randAlphaNum 32 | b64enc) }}
   token: {{ $old.token | default (randAlphaNum 32 | b64enc) }}
   peers: {{ $old.peers | default (randAlphaNum 43 | b64enc) }}
-  {{- if (.Values.serviceMonitor).enabled }}
+  {{- if or (.Values.serviceMonitor).enabled $old.viewer }}
   viewer: {{ $old.viewer | default (randAlphaNum 32 | b64enc) }}
   {{- end }}
 {{- end }}
