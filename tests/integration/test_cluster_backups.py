@@ -15,8 +15,12 @@ from tests.integration.admin_port import get, has_problem, request
 from tests.integration.cluster import QUORUM, Writers, client, set_all
 from tests.integration.every_type import WRITES, look
 from tests.integration.s3 import BUCKET, s3_server
+from tests.integration.seeded import SeededNodes, seed
+from trio_dynomite.backup.catalog import catalog
+from trio_dynomite.backup.destination import Directory
 from trio_dynomite.data.databases import RESTORING
 from trio_dynomite.testing.local import HOST, wait_until
+from trio_dynomite.topology.partitioner import SLOT_COUNT
 
 pytestmark = pytest.mark.integration
 
@@ -330,6 +334,25 @@ def test_backups_from_before_the_cluster_has_its_id_are_made_and_pruned(make_clu
     early |= {*folder.glob("*.json")}
 
     wait_until(lambda: early.isdisjoint(folder.glob("*.json")), "they are pruned")
+
+
+@pytest.mark.thorough
+def test_no_backup_fails_while_a_new_cluster_moves_its_slots(tmp_path):
+    backups = f'[backup]\ndestination = "{tmp_path / "backups"}"\nevery = "1s"\nkeep = 1000'
+    with SeededNodes(tmp_path, backups) as cluster:
+        nodes = [cluster.lay_out(f"node{number + 1}", f"rack{number % 3 + 1}") for number in range(6)]
+        for node in nodes:
+            cluster.configure(node.name, seed(*nodes[:3])).start()
+
+        def made():
+            found = catalog(Directory(tmp_path / "backups")).values()
+            return [[span for part in one.parts for span in part.spans] for one in found]
+
+        cluster.wait_joined()
+        wait_until(lambda: any([len(spans) > 1 for spans in made()]), "a rack of two nodes is backed up")
+
+    assert not [line for node in nodes for line in node.log_text().splitlines() if "backup.failed" in line]
+    assert {sum([last - first + 1 for first, last in spans]) for spans in made()} == {SLOT_COUNT}
 
 
 @pytest.mark.thorough

@@ -7,7 +7,8 @@ A **part** is what one node sends: a snapshot, or the files of a RocksDB. Backup
 rules:
 
 1. The first node by name that serves is the **leader** (`leading.py`). It keeps the schedule, and asks a rack
-   whose nodes all serve. If one of them fails, it begins again with another rack.
+   whose nodes all serve. If one of them fails, it begins again with another rack. It also begins
+   again whenever the ring changes, which counts as no failure.
 2. Before a node makes its part, it reads so many other replicas that it has each write of a majority
    (`sending.py`).
 3. The commit logs are taken before that. So a committed transaction is in them, or on a majority of its keys'

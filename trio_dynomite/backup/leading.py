@@ -12,7 +12,7 @@ from trio_dynomite import __version__
 from trio_dynomite.backup import catalog, manifest
 from trio_dynomite.backup.destination import Destination
 from trio_dynomite.backup.manifest import PARTS, SUFFIX, Manifest, Part
-from trio_dynomite.backup.sending import UNASKED_S, Survey
+from trio_dynomite.backup.sending import MOVED, UNASKED_S, Survey
 from trio_dynomite.backup.uploading import in_thread
 from trio_dynomite.cluster.links.link import LOST
 from trio_dynomite.data.databases import RESTORING
@@ -36,7 +36,7 @@ _RESTORING = (
 _ATTEMPTS = 3
 _ASK_S = 0.2
 _RACK_S = 10.0
-"""How long a backup waits for a rack whose nodes all serve."""
+"""How long a backup waits for a rack whose nodes all serve, and for them to have the leader's ring."""
 
 
 def racks_of(ring: Ring, datacenter: str) -> list[Rack]:
@@ -91,42 +91,53 @@ class Lead:
     run: BackupRun
     """Gets the progress."""
     _failed: list[Rack] = field(factory=list)
+    _refused_s: dict[int, float] = field(factory=dict)
+    """For the digest of a ring, when a node first had another."""
 
     async def make(self) -> Manifest:
         """Make the backup."""
         failures: list[str] = []
         while len(failures) < _ATTEMPTS:
-            rack = await self._usable_rack(failures)
+            ring, rack = await self._usable_rack(failures)
             names = await in_thread(catalog.listed, self.destination)
             try:
-                made = await self._of_rack(rack, name_after(names, time.time_ns() // 1_000_000))
+                made = await self._of_rack(ring, rack, name_after(names, time.time_ns() // 1_000_000))
             except _RestoringError:
                 raise
             except BackupError as why:
-                failures.append(str(why))
-                self._failed.append(rack)
+                if self._is_moving(ring, why):
+                    await trio.sleep(_ASK_S)
+                else:
+                    failures.append(str(why))
+                    self._failed.append(rack)
             else:
                 await in_thread(self._finish, made)
                 return made
         raise BackupError("; then ".join(dict.fromkeys(failures)))
 
-    async def _usable_rack(self, failures: list[str]) -> Rack:
+    def _is_moving(self, ring: Ring, why: BackupError) -> bool:
+        """Whether an attempt has met a change of the ring. Each rack that switches makes one."""
+        if self.coordinator.table.ring.digest != ring.digest:
+            return True
+        now_s = trio.current_time()
+        return str(why).endswith(MOVED) and now_s < self._refused_s.setdefault(ring.digest, now_s) + _RACK_S
+
+    async def _usable_rack(self, failures: list[str]) -> tuple[Ring, Rack]:
+        """Return a rack with its ring. In a later one, the same nodes may have only some of the keys."""
         coordinator, self.run.doing = self.coordinator, "waits for a rack whose nodes all serve"
         with trio.move_on_after(_RACK_S):
             while True:
-                racks, able = (
-                    racks_of(coordinator.table.ring, coordinator.node.datacenter),
-                    serving(coordinator),
-                )
+                ring, able = coordinator.table.ring, serving(coordinator)
+                racks = racks_of(ring, coordinator.node.datacenter)
                 if usable := [rack for rack in racks if able.issuperset(rack)]:
-                    return min(usable, key=self._failed.count)
+                    return ring, min(usable, key=self._failed.count)
                 await trio.sleep(_ASK_S)
         missing = ", ".join(sorted({name for rack in racks for name in rack} - able))
         why = f"a backup needs a rack whose nodes all serve, but these do not: {missing}"
         raise BackupError("; then ".join([*failures, why]))
 
-    async def _of_rack(self, rack: Rack, name: str) -> Manifest:
-        call = SendPart(name, str(self.destination), self.coordinator.table.ring.digest, is_survey=True)
+    async def _of_rack(self, ring: Ring, rack: Rack, name: str) -> Manifest:
+        call = SendPart(name, str(self.destination), ring.digest, is_survey=True)
         logs = await self._ask_all(rack, call)
         commit_logs = [each for one in _surveys(logs) for each in one.commit_logs]
         parts = await self._ask_all(rack, msgspec.structs.replace(call, is_survey=False))

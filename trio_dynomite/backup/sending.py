@@ -30,6 +30,8 @@ if TYPE_CHECKING:
     from trio_dynomite.storage.saving import Saver, Turn
 
 UNASKED_S = 15.0
+MOVED = "slots have moved meanwhile"
+"""The failure of a node that has another ring than the call. Leaders of all versions get this text."""
 _LOOK_S = 0.05
 _BLOCKED_S, _READING_S = 10.0, 1800.0
 """How long a node waits for replicas that it lacks, and for the end of its syncs."""
@@ -158,4 +160,4 @@ class Sender:
     def _check_ring(self, job: _Job) -> None:
         """After a change, the node may delete slots that the backup takes from it."""
         if self.coordinator.table.ring.digest != job.call.ring_digest:
-            raise BackupError("slots have moved meanwhile")
+            raise BackupError(MOVED)
