@@ -20,6 +20,7 @@ _ROOT = Path(__file__).parents[1]
 _ENVIRONMENT = {**os.environ}
 """Before a test changes it."""
 _DEBIAN = {
+    "buildah": "buildah",
     "cc": "gcc libc6-dev",
     "chromium": "chromium",
     "curl": "curl",
@@ -47,6 +48,13 @@ _NEEDS = {
         name: (file, f"test -e {file} || sh scripts/debian.sh {name}-libraries {packages}")
         for name, (file, packages) in _DEBIAN_LIBRARIES.items()
     },
+    "base-image": (".servers/base-image/installed", "sh scripts/base_image.sh"),
+    "etcd": (".servers/etcd/bin/etcd", "sh scripts/conda.sh etcd etcd=3.4"),
+    "kube-apiserver": (
+        ".servers/kubernetes/bin/kube-apiserver",
+        "sh scripts/conda.sh kubernetes kubernetes-server=1.34",
+    ),
+    "minio": (".servers/minio/bin/minio", "sh scripts/conda.sh minio minio-server=2025.01.20.14.49.07"),
     "helm": (".servers/helm/bin/helm", "sh scripts/conda.sh helm kubernetes-helm=4.2"),
     "rclone": (".servers/rclone/bin/rclone", "sh scripts/conda.sh rclone rclone"),
     "redis8": (".servers/redis-server/bin/redis-server", "sh scripts/servers.sh"),

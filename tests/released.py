@@ -44,6 +44,14 @@ def code_of(commit: str) -> Path:
     return check_out(commit) or needs.missing(f"commit {commit} is not in this clone: git fetch --unshallow")
 
 
+def chart_of(commit: str, folder: Path) -> Path:
+    """The Helm chart of a release, unpacked into `folder`. Without it, the test cannot run."""
+    code_of(commit)
+    chart = "deploy/helm/trio-dynomite"
+    subprocess.run(["tar", "-x", "-C", folder], input=_git("archive", commit, chart).stdout, check=True)
+    return folder / chart
+
+
 def run_released(node: LocalNode, directory: Path) -> None:
     """From its next start on, `node` runs the code in `directory`."""
     # Safe: else the code of the working directory would come first.

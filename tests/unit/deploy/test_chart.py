@@ -164,7 +164,9 @@ def test_other_files_get_another_name_and_only_they() -> None:
         return str(config_of(render(**values))["metadata"]["name"])
 
     assert name() == name(image={"tag": "other"})
-    assert len({name(), name(serviceMonitor={"enabled": True}), name(settings={"limits": {"clients": 9}})}) == 3
+    assert (
+        len({name(), name(serviceMonitor={"enabled": True}), name(settings={"limits": {"clients": 9}})}) == 3
+    )
 
 
 def test_the_service_monitor_reads_each_node_once_as_a_viewer(tmp_path: Path) -> None:
