@@ -11,10 +11,11 @@ from tests.integration.cluster import client, primary_of
 
 pytestmark = pytest.mark.integration
 
-# Lua looks at the clock, and lets the node send heartbeats, only after 2,000 instructions.
+# Lua looks at the clock, and lets the node send heartbeats, only after 2,000 instructions. A
+# concatenation is one instruction.
 ONE_LONG_STEP = """
-local text = ('x'):rep(2e7)
-for _ = 1, 50 do text:upper() end
+local text = ('x'):rep(3e7)
+for _ = 1, 400 do local longer = text .. 'y' end
 return redis.call('INCR', KEYS[1])
 """
 
