@@ -2,7 +2,8 @@
 
 Whoever needs records asks for them before it runs, and is called when they are in the cache. The names of a
 turn are read by a `Reader`: threads (`reading.py`), or the simulator. This only saves waiting: a record
-that is still missing when it is used is read within the turn.
+that is still missing when it is used is read within the turn. So of many records, only the first are fetched
+if those turn out to be large: all of them together could fill the memory.
 
 The elements of a large body are fetched in a second step, since their keys follow from its record. Cells are
 kept like records (`recent.py`). Those of lists only go to RocksDB's own cache, where the turn reads them
@@ -12,7 +13,7 @@ A thread reads the names of its batch one after the other. So batches are large 
 the files in memory, and shrink to a few names on a slow disk.
 """
 
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Collection, Iterable, Sequence
 from contextlib import suppress
 from functools import partial
 from itertools import chain, repeat
@@ -31,6 +32,8 @@ from trio_dynomite.storage.rocksdb.ranges import Pace, Ranges
 
 _BATCH_MAX, _LARGE = 256, 64
 """Only a disk that needs no waiting gets large batches."""
+_FIRST, _FIRST_BYTES = 64, 16 << 20
+"""So many of a waiter's records come first. The others follow unless more bytes have come meanwhile."""
 _BATCH_S = 0.002
 """How long a batch should take."""
 _CROWD, _SHARED_MAX = 12, 3
@@ -60,6 +63,9 @@ class _Waiter:
     """None: the elements were asked for."""
     ranges: Iterable[Range | None] | None = None
     """None: it walks through no body, or has had its turn."""
+    others: Sequence[bytes] = ()
+    """The missing records behind the first ones."""
+    filled_before: int = 0
     batches: int = 0
 
 
@@ -108,6 +114,8 @@ class Fetcher:
     """The chance of commands, for the elements that they will draw."""
     ranges: Ranges = field(init=False)
     _fetched_before: int = 0
+    _filled: int = 0
+    """Bytes of all records that were fetched."""
     _has_found: bool = False
     """Whether such a request has read in this turn."""
     _read_s: float = 2 * _STOP_S
@@ -148,13 +156,14 @@ class Fetcher:
         if names == self._served and not self._has_asked_again:
             self._has_asked_again = True  # its next requests may have the same names, and other elements
             return True
-        if used is None and not self.cache.missing(names):
+        missing = self.cache.missing(names)
+        if used is None and not missing:
             return True
-        waiter, self.is_used = _Waiter(names, then, used), True
-        return self._has_records(waiter) and self._has_entries(waiter) and self._has_ranges(waiter)
+        waiter = _Waiter(names, then, used, others=missing[_FIRST:], filled_before=self._filled)
+        self.is_used = True
+        return self._has_records(waiter, missing[:_FIRST]) and self._has_rest(waiter)
 
-    def _has_records(self, waiter: _Waiter) -> bool:
-        missing = self.cache.missing(waiter.names)
+    def _has_records(self, waiter: _Waiter, missing: list[bytes]) -> bool:
         if missing and (self._served or self.headers.pending):
             served, pending = set(self._served), self.headers.pending
             missing = [name for name in missing if name not in served and name not in pending]
@@ -162,6 +171,17 @@ class Fetcher:
         if values := self._look(waiter, missing):
             self._fill(missing[: len(values)], values)
         return not waiter.batches
+
+    def _has_rest(self, waiter: _Waiter) -> bool:
+        """Whether a waiter that has its first records has all else."""
+        return self._has_others(waiter) and self._has_entries(waiter) and self._has_ranges(waiter)
+
+    def _has_others(self, waiter: _Waiter) -> bool:
+        others, waiter.others = waiter.others, ()
+        if not others or self.reader is None or self.disk.error is not None:
+            return True
+        are_large = self._filled - waiter.filled_before > _FIRST_BYTES
+        return are_large or self._has_records(waiter, self.cache.missing(others))
 
     def _has_entries(self, waiter: _Waiter) -> bool:
         find, waiter.used = waiter.used, None
@@ -291,6 +311,7 @@ class Fetcher:
         return [partial(self._serve, waiter) for waiter in batch.waiters if not waiter.batches]
 
     def _fill(self, names: list[bytes], values: list[bytes | None]) -> None:
+        self._filled += sum(map(len, filter(None, values)))
         with suppress(Exception):  # a damaged record fails the request that reads it again
             self.cache.fill(names, values)
 
@@ -301,7 +322,7 @@ class Fetcher:
             return
 
     def _serve(self, waiter: _Waiter) -> None:
-        if not (self._has_entries(waiter) and self._has_ranges(waiter)):
+        if not self._has_rest(waiter):
             return
         self._served, self._has_asked_again = waiter.names, False
         try:

@@ -66,6 +66,22 @@ def test_key_named_twice_is_not_prefetched_once_it_is_in_memory(
     assert simulation.ask(HOME, Level.DC_ONE, b"GET", b"k") == b"$3\r\nnew\r\n"
 
 
+@pytest.mark.parametrize(("size", "fetched"), [(100, 100), (300_000, 64)])
+def test_only_the_first_of_many_large_records_are_prefetched(has_core: bool, size: int, fetched: int) -> None:
+    simulation, keys = a_cluster([1], has_core), [b"%d" % number for number in range(100)]
+    for key in keys:
+        simulation.ask(HOME, Level.DC_ONE, b"SET", key, b"x" * size)
+    store = store_of(simulation)
+    store._book.forget()
+    before, seen = store.fetcher.fetched, []
+
+    assert not store.when_here(keys, lambda: seen.append(store.fetcher.fetched - before))
+    store.commit()
+    simulation.run_for(100 * READ_S)
+
+    assert seen == [fetched]
+
+
 ON_ELEMENTS: dict[str, Any] = {
     "HGET {t}h 1": b"1",
     "HMGET {t}h 2 new": [b"2", None],
