@@ -21,7 +21,7 @@ SHORT = 128
 """A value up to this size costs about as much as the argument that names it, and is not counted."""
 UNCOUNTED = 16 << 20
 """The native core counts nothing, so it leaves a request to Python when the reply has so many bytes."""
-TOO_MUCH = f"ERR a request can repeat {REPEATED_MAX >> 20} MB of values, and this one needs more"
+TOO_OFTEN = f"ERR a request can repeat {REPEATED_MAX >> 20} MB of values, and this one needs more"
 
 
 class Drawable[Element](Protocol):
@@ -43,7 +43,7 @@ class Repeats:
     def spend(self, size: int) -> None:
         """Count bytes that are about to be repeated."""
         if self.spent + size > REPEATED_MAX:
-            raise CommandError(TOO_MUCH)
+            raise CommandError(TOO_OFTEN)
         self.spent += size
 
     def note(self, name: Hashable, size: int) -> None:

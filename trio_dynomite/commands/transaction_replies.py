@@ -10,11 +10,11 @@ from typing import Protocol
 
 from attrs import define, field
 
-from trio_dynomite.commands.repeats import REPEATED_MAX, SHORT, TOO_MUCH, Repeats
+from trio_dynomite.commands.repeats import REPEATED_MAX, SHORT, TOO_OFTEN, Repeats
 from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.protocol.replies import error
 
-_REFUSAL = error(TOO_MUCH)
+_REFUSAL = error(TOO_OFTEN)
 
 
 class Sharing(Protocol):

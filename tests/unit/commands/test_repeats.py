@@ -26,7 +26,7 @@ from trio_dynomite.storage.keyspace import StoreKeyspace
 
 MB = 1 << 20
 VALUE = b"v" * 100_000
-REFUSED = b"-" + repeats.TOO_MUCH.encode()
+REFUSED = b"-" + repeats.TOO_OFTEN.encode()
 
 
 def words(line: str, times: int = 1) -> list[bytes]:

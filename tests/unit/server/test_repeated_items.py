@@ -3,7 +3,7 @@
 import pytest
 
 from tests.conformance.native_subject import NativeSubject, asked, replies
-from trio_dynomite.commands.repeats import TOO_MUCH
+from trio_dynomite.commands.repeats import TOO_OFTEN
 from trio_dynomite.native import why_missing
 
 
@@ -18,6 +18,6 @@ def test_a_get_repeats_items_up_to_the_limit(verb: bytes, is_native: bool) -> No
         assert replies(subject, wire, [verb + b" a none b a none\r\n"]) == a + b + a + b"END\r\n"
         refusal = replies(subject, wire, [verb + b" long" * 200 + b"\r\n"])
         assert refusal.startswith((b"SERVER_ERROR", b"CLIENT_ERROR"))
-        assert TOO_MUCH.removeprefix("ERR ").encode() in refusal
+        assert TOO_OFTEN.removeprefix("ERR ").encode() in refusal
     finally:
         subject.close()
