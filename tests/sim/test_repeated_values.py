@@ -32,7 +32,7 @@ def test_a_read_that_names_a_value_too_often_is_refused(level: str, has_core: bo
 @with_and_without_core
 @pytest.mark.parametrize("times", [200, 600])
 @pytest.mark.parametrize(
-    "command", ["GETEX k", ["EVAL", "return redis.call('GET', KEYS[1])", "1", "k"]], ids=str
+    "command", ["GET k", ["EVAL_RO", "return redis.call('GET', KEYS[1])", "1", "k"]], ids=str
 )
 def test_a_transaction_refuses_only_the_commands_that_repeat_too_much(
     command: str | list[str], times: int, has_core: bool
@@ -43,6 +43,18 @@ def test_a_transaction_refuses_only_the_commands_that_repeat_too_much(
     assert values == [VALUE] * 143 + [TOO_MUCH] * (times - 143)
     assert (length, count) == (MB, 1)
     assert cluster.ask("a1", "MGET k k") == [VALUE] * 2
+
+
+@with_and_without_core
+@pytest.mark.parametrize(
+    "take", ["HGET h {0}", "HGET h {0}; HDEL h {0}", "LPOP l", "LINDEX l 0; LTRIM l 1 -1"]
+)
+def test_a_transaction_that_reads_each_value_once_has_no_limit(take: str, has_core: bool) -> None:
+    cluster = SimCluster.started("a1", has_core=has_core)
+    for number in range(160):
+        cluster.ask("a1", ["HSET", "h", str(number), VALUE] if take[0] == "H" else ["RPUSH", "l", VALUE])
+    commands = [command for number in range(160) for command in take.format(number).split("; ")]
+    assert cluster.ask("a1", "MULTI", *commands, "EXEC").count(VALUE) == 160
 
 
 @with_and_without_core

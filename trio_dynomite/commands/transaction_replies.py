@@ -1,11 +1,11 @@
 """Bound what the replies of a transaction repeat (`repeats.py`).
 
-A transaction cannot be undone, and the size of a reply is known only when its command has run. So the long
-reply of a command predicts that of the next one with the same name and key, which is refused before it runs
-if that would exceed the limit. Like any error of a command, that does not stop the others.
+A transaction cannot be undone, and the size of a reply is known only when its command has run. But the same
+read gives the same reply until something is written, so it is refused before it runs again if that would
+exceed the limit. Like any error of a command, that does not stop the others. So nothing may be refused that
+the client has not got yet: a later command could delete it.
 """
 
-from collections.abc import Hashable
 from typing import Protocol
 
 from attrs import define, field
@@ -29,24 +29,24 @@ class TransactionReplies:
 
     keyspace: Sharing | None = None
     _repeats: Repeats = field(factory=Repeats, init=False)
-    _sizes: dict[Hashable, int] = field(factory=dict, init=False)
+    _sizes: dict[tuple[bytes, ...], int] = field(factory=dict, init=False)
+    """Of the long replies since the last write, by their requests."""
     _spent: int = field(default=0, init=False)
     """The count before the running command, which may add to it by itself."""
 
     def refusal(self, spec: CommandSpec, args: list[bytes]) -> bytes | None:
         """Return the reply for a command that must not run."""
-        if not self._sizes:
-            return None
-        expected = max([self._sizes.get(name, 0) for name in _names(spec, args)], default=0)
+        expected = self._sizes.get(tuple(args), 0) if self._sizes and not spec.write else 0
         return _REFUSAL if expected and self._spent + expected > REPEATED_MAX else None
 
     def note(self, spec: CommandSpec, args: list[bytes], size: int) -> None:
         """Count the reply of a command that has run."""
-        if size > SHORT:
-            names = _names(spec, args)
-            if not self._sizes.keys().isdisjoint(names):
+        if spec.write:
+            self._sizes.clear()
+        elif size > SHORT and not spec.is_internal:
+            if (request := tuple(args)) in self._sizes:
                 self._repeats.spent = max(self._repeats.spent, self._spent + size)
-            self._sizes.update(dict.fromkeys(names, size))
+            self._sizes[request] = size
         self._spent = self._repeats.spent
         if self.keyspace is not None:
             self.keyspace.shared_repeats = self._repeats
@@ -55,11 +55,3 @@ class TransactionReplies:
         """Let later commands count for themselves."""
         if self.keyspace is not None:
             self.keyspace.shared_repeats = None
-
-
-def _names(spec: CommandSpec, args: list[bytes]) -> list[Hashable]:
-    """Return what identifies the values in a reply. Scripts and SORT can read keys that they do not name."""
-    if spec.is_internal and spec.keys_of is None:  # a node's own question, not the wrapper of a script
-        return []
-    keys = [] if spec.is_internal or spec.script or spec.patterns else spec.keys(args)
-    return [(spec.name, key) for key in keys] or [spec.name]
