@@ -99,3 +99,17 @@ def test_large_reads_between_writes_get_their_replies(level: str, node: str, has
 
     assert [*map(len, replies[::2])] == [SIZE] * READS
     assert replies[1::2] == [*range(1, READS + 1)]
+
+
+@with_both_cores
+def test_primary_runs_no_more_scripts_while_many_replies_wait_for_its_replicas(has_core: bool) -> None:
+    cluster = started(has_core=has_core)
+    page = cluster.key_of("a1", "page")
+    assert cluster.ask("a1", ["SET", page, PAGE]) == "OK"
+    cluster.delay("a1", "b1 c1", 0.2, is_one_way=True)
+    script = "redis.call('PEXPIRE', KEYS[1], 1e6); return {redis.call('TIME')[2], redis.call('GET', KEYS[1])}"
+
+    replies = cluster.connect("a1").pipeline(*[["EVAL", script, "1", page]] * READS)
+
+    assert [value for _, value in replies] == [PAGE] * READS
+    assert len({int(micros) // 100_000 for micros, _ in replies}) >= 3

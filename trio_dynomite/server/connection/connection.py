@@ -630,6 +630,7 @@ class Connection:
 
     def wait_for(self, batch: Batch, need: int, reply: bytes) -> None:
         """`reply` may be sent when `batch` has `need` acknowledgements."""
+        self.postponed.hold(reply)
         queue = self.queue
         if queue:
             last = queue[-1]
@@ -862,5 +863,6 @@ class Place:
             if reply[:1] == b"-" or (self.specs and b"\n-" in reply):
                 for result in elements(b"*\r\n" + reply):
                     self.connection.shared.statistics.tallies.answered(result)
-            self.connection.postponed.hold(self.reply)
+            if not promised:  # else they were counted when they were made
+                self.connection.postponed.hold(self.reply)
             self.connection.touch()
