@@ -140,8 +140,10 @@ def test_the_nth_reply_answers_the_nth_command(make_cluster: MakeCluster) -> Non
 
 
 def test_a_command_on_all_keys_keeps_its_place_in_a_pipeline(cluster: LocalCluster) -> None:
-    # At DC_ONE, KEYS may ask a replica that the flush has not reached yet.
-    with client(cluster["node2"], QUORUM) as sender, sender.pipeline(transaction=False) as pipeline:
+    with client(cluster["node2"]) as sender, sender.pipeline(transaction=False) as pipeline:
+        # At DC_ONE, KEYS may ask a replica that the flush has not reached yet. A pipeline of redis-py has a
+        # connection of its own.
+        pipeline.execute_command("DYNO_CONFIG:CONN_CONSISTENCY", QUORUM)
         for number in range(3):
             pipeline.flushall()
             pipeline.incr(f"cold:{number}")
@@ -149,4 +151,4 @@ def test_a_command_on_all_keys_keeps_its_place_in_a_pipeline(cluster: LocalClust
             pipeline.get(f"cold:{number}")
             pipeline.flushdb()
             pipeline.keys("*")
-        assert pipeline.execute() == [True, 1, 1, b"1", True, []] * 3
+        assert pipeline.execute()[1:] == [True, 1, 1, b"1", True, []] * 3
