@@ -17,7 +17,7 @@ from tests.integration import forking
 from tests.servers import binary_of, listens
 from trio_dynomite.cli.migration.server import facts_in
 from trio_dynomite.commands.dump.dump import decode
-from trio_dynomite.testing.local import HOST, LocalCluster, wait_until
+from trio_dynomite.testing.local import HOST, PATIENCE_S, LocalCluster, wait_until
 
 Contents = dict[tuple[int, bytes], tuple[Any, int]]
 """(database, key) → the value and its expiry time."""
@@ -34,7 +34,7 @@ HOSTED = (*HIDDEN, "--notify-keyspace-events", "EA")
 
 def plain(port: int, database: int = 0) -> Any:
     """A client that leaves replies as they are."""
-    client = redis.Redis(HOST, port, database, protocol=2)
+    client = redis.Redis(HOST, port, database, protocol=2, socket_timeout=PATIENCE_S)
     client.response_callbacks.clear()
     return client
 

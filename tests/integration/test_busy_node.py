@@ -12,10 +12,11 @@ from tests.integration.cluster import client, primary_of
 pytestmark = pytest.mark.integration
 
 # Lua looks at the clock, and lets the node send heartbeats, only after 2,000 instructions. A
-# concatenation is one instruction.
+# concatenation is one instruction, while the functions of strings look at the clock, too.
 ONE_LONG_STEP = """
-local text = ('x'):rep(3e7)
-for _ = 1, 400 do local longer = text .. 'y' end
+local text = 'x'
+for _ = 1, 25 do text = text .. text end
+for _ = 1, 300 do local longer = text .. 'y' end
 return redis.call('INCR', KEYS[1])
 """
 
