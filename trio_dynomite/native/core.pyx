@@ -883,7 +883,7 @@ cdef class Core:
             if not client.out.size:
                 self.answered.append(client)
             client.division.write(client, self.failure_of, self.tallies.errors)
-            if client.division.unlimited > 1:
+            if client.division.unlimited:
                 client.window = next_window(client.window, client.division.unlimited, client.out.size)
             if client.division.failure is not None and client.item_max is None:
                 client.hand_over()

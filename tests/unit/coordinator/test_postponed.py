@@ -16,20 +16,20 @@ def room_of(postponed: Postponed, reply: bytes) -> int:
     return count
 
 
-def test_window_is_wide_only_while_replies_are_short() -> None:
-    postponed, short, long = Postponed(lambda: None), bytes(4000), bytes(5000)
+def test_window_widens_as_far_as_its_replies_have_room() -> None:
+    postponed, short, long, huge = Postponed(lambda: None), bytes(4000), bytes(1 << 19), bytes(5 << 20)
 
-    rooms = [room_of(postponed, reply) for reply in (long, short, short, long, long)]
+    rooms = [room_of(postponed, reply) for reply in (short, short, long, huge, short, short, short)]
 
-    assert rooms == [NARROW, NARROW, WIDE, WIDE, NARROW]
+    assert rooms == [NARROW, 32, WIDE, 8, 1, 8, WIDE]
 
 
-def test_few_short_replies_do_not_widen_it() -> None:
+def test_few_short_replies_widen_it_little() -> None:
     postponed = Postponed(lambda: None)
     postponed.note_unlimited()
     postponed.release(b"+OK\r\n", are_all=True)
 
-    assert room_of(postponed, b"") == NARROW
+    assert room_of(postponed, b"") == 8
 
 
 @pytest.mark.parametrize(
