@@ -48,10 +48,6 @@ _OVERTAKEN_S = 0.1
 """How long after a peer has reported its ring requests may arrive that it routed by the one before."""
 _AHEAD_BYTES = 16 << 20
 """With more replies to send to a peer, its reads that are sent ahead go back (`requests/postponed.py`)."""
-_OVERLOADED = error(
-    "OVERLOADED more replies wait for the node that you are connected to than it takes (limits.peer_output);"
-    " nothing was done, try again"
-)
 
 
 class Served(Answer, eq=False):
@@ -140,6 +136,7 @@ class Serving:
                 answer.have(0, [undone(args, reason) for args in group.requests])
             elif (
                 late_ms >= 0
+                or acceptor.is_full  # when the peer reads this refusal, there is room again
                 or (request_id and request_id in revoked)
                 or (lane and refused.get(lane, -1) >= group.again)
                 or self._is_untimely(acceptor.peer, group)
@@ -158,17 +155,17 @@ class Serving:
 
     def _serve(self, answer: Served, options: RequestOptions, requests: Any) -> None:
         """Run a group that is accepted. Several requests run together, or are refused."""
-        is_full, is_lone = answer.acceptor.is_full, len(requests) == 1
+        is_lone = len(requests) == 1
         self.counters.received += len(requests)
         if answer.acceptor.is_of_proxy:
             self.counters.proxied += len(requests)
         is_plain = answer.lanes is None and type(requests) is not list and not (is_lone and answer.lane)
-        if is_plain and not is_full and self._run_in_core(answer, options, requests):
+        if is_plain and self._run_in_core(answer, options, requests):
             return
         if is_lone:
             lanes = self._lanes_for(answer, requests[0]) if answer.lane else answer.lanes
-            self.run(answer, (*options, lanes), requests[0], answer.until_s)
-        elif is_full or not self.run_together(answer, options, requests):
+            self._run(answer, (*options, lanes), requests[0], answer.until_s)
+        elif not self.run_together(answer, options, requests):
             answer.refuse()
 
     def _run_in_core(self, answer: Served, options: RequestOptions, requests: PackedList) -> bool:
@@ -238,7 +235,7 @@ class Serving:
                 answer.lanes = _lanes_of(answer.acceptor, answer.lane, stays=True)
         return answer.lanes
 
-    def run(
+    def _run(
         self,
         answer: Served,
         options: tuple[Level, Level, int, Lanes | None],
@@ -249,10 +246,6 @@ class Serving:
         spec = INTERNAL.get(args[0]) or find(args)
         if spec is None:
             answer.done(error(f"ERR unknown command '{quoted(args[0])}' on {self.name}"))
-            return
-        if answer.acceptor.is_full:
-            self.counters.refused += 1
-            answer.done(_OVERLOADED)
             return
         before = self.router.keyspace.clock.last
         if spec.write and spec.blocking is None:

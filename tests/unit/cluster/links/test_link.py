@@ -301,7 +301,7 @@ def test_drained_peer_stays_connected_but_is_no_longer_primary() -> None:
     assert all(replica_set.is_primary for replica_set in pair.coordinators[A].table.replica_sets)
 
 
-def test_peer_that_reads_no_replies_is_refused_until_it_does() -> None:
+def test_peer_with_too_many_unread_replies_gets_its_requests_back_and_sends_them_again() -> None:
     pair, _, _ = acquainted()
     key = pair.key_led_by(B)
     pair.call(B, Level.DC_ONE, b"SET", key, b"x" * 1000)
@@ -312,11 +312,8 @@ def test_peer_that_reads_no_replies_is_refused_until_it_does() -> None:
     pair.settle()
 
     assert [reply[0][:1] for reply in replies] == [b":"] * 3
-    assert [reply[0][:11] for reply in reads] == [b"$1000\r\nxxxx"] * 3 + [b"-OVERLOADED"] * 3
-    assert pair.coordinators[B].counters.refused == 3
-    again = pair.call(A, Level.DC_ONE, b"GETEX", key, b"PERSIST")
-    pair.settle()
-    assert again[0].startswith(b"$1000")
+    assert [reply[0][:11] for reply in reads] == [b"$1000\r\nxxxx"] * 6
+    assert pair.coordinators[A].counters.forwarded > len(replies) + len(reads)
 
 
 @pytest.mark.parametrize("step_bytes", [1000, 0])
