@@ -113,3 +113,17 @@ def test_primary_runs_no_more_scripts_while_many_replies_wait_for_its_replicas(h
 
     assert [value for _, value in replies] == [PAGE] * READS
     assert len({int(micros) // 100_000 for micros, _ in replies}) >= 3
+
+
+@with_both_cores
+def test_client_that_has_left_has_its_writes_run_but_not_its_reads(has_core: bool) -> None:
+    cluster = slow_cluster(has_core)
+    client, before = cluster.connect("p1"), cluster.bytes_sent
+    client.send(*[*["GET page"] * READS, "INCR count"] * 10)
+    cluster.wait(0.1)
+
+    client.close()
+    cluster.wait(10)
+
+    assert cluster.ask("a1", "GET count") == "10"
+    assert cluster.bytes_sent - before < READS * SIZE

@@ -13,7 +13,7 @@ from trio_dynomite.errors import CommandError, TooMuchInputError
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.replies import QUEUED, error
 from trio_dynomite.server.answers.cluster.shards import as_primary
-from trio_dynomite.server.modes import GATED, MONITORING, MULTI, REDIRECTED, SUBSCRIBED
+from trio_dynomite.server.modes import ABANDONED, GATED, MONITORING, MULTI, REDIRECTED, SUBSCRIBED
 from trio_dynomite.server.permission import must_log_in, refusal
 from trio_dynomite.server.tracking import end_caching
 from trio_dynomite.server.transaction import discard
@@ -62,6 +62,8 @@ def stands_in_the_way(
         return refuse(connection, spec, moved)
     if modes & MULTI and spec.is_queued:
         return _queue(server, connection, spec, args)
+    if modes & ABANDONED and "readonly" in spec.flags:
+        return b""
     if (skipping := connection.skipping) is not None:
         queued = connection.state.transaction
         requests = queued.requests if queued is not None and spec.runs_queue else [(spec, args)]

@@ -20,6 +20,8 @@ SKIPPING = 1024
 """A write has failed, and its next commands may have been sent behind it (`skipping.py`)."""
 REDIRECTED = 2048
 """It is a cluster client of a node that is cut off (`leaving.py`)."""
+ABANDONED = 4096
+"""Its client has left, so of the commands that were received, the reads need not run."""
 
 MONITORED = 64
 """Node: a client uses MONITOR."""

@@ -41,7 +41,7 @@ from trio_dynomite.coordinator.requests.request import (
     run_late,
 )
 from trio_dynomite.coordinator.requests.request_id import UNDONE
-from trio_dynomite.protocol.replies import error
+from trio_dynomite.protocol.replies import NULL, error
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.replication.batch import Waiter
@@ -275,19 +275,20 @@ class Forward(Request):
         if self.is_waiting and (outcome is TOO_LARGE or postponed.has_earlier(self.order, self.replica_set)):
             self._group = None
             self.end()
-            postponed.add(self.order, self.replica_set, self._start_again)
+            postponed.add(self.order, self.replica_set, partial(self._start_again, postponed))
         elif isinstance(outcome, Failure):
             self._failed(outcome)
         else:
             self._replied(outcome)
         postponed.came_back()
 
-    def _start_again(self) -> None:
+    def _start_again(self, postponed: Postponed) -> None:
         """Submit a postponed read as a new request, which has its own deadline."""
         assert self.lane is not None
         waiter, self.waiter = self.waiter, NOBODY  # its first deadline keeps this object for a while
         again = Request(self.spec, self.args, *options_of(self), self.lane.client, waiter, order=self.order)
-        if (reply := self._submit_for(again)) is not None:
+        reply = NULL[self.resp] if postponed.is_abandoned else self._submit_for(again)
+        if reply is not None:
             waiter.done(reply)
 
     def _replied(self, replies: list[bytes]) -> None:

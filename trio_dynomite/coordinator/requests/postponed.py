@@ -35,6 +35,8 @@ class Postponed:
 
     on_answer: Callable[[], None]
     """Called when no read is with another node any more, and some are postponed."""
+    is_abandoned: bool = False
+    """Whether its client has left. Its later writes wait for its reads, so these end without running."""
     _under_way: int = 0
     """Its reads that are with other nodes, and follow no write."""
     _unlimited: int = 0

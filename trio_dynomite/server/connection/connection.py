@@ -24,7 +24,7 @@ from trio_dynomite.server.connection.backlog import Backlog, Condition
 from trio_dynomite.server.connection.output import DEFAULT_LIMITS, OutputLimit, class_of
 from trio_dynomite.server.connection.reserve import Reserve
 from trio_dynomite.server.connection.skipping import Input, Skipping
-from trio_dynomite.server.modes import GATED, PAUSED, SKIPPING
+from trio_dynomite.server.modes import ABANDONED, GATED, PAUSED, SKIPPING
 
 if TYPE_CHECKING:
     from trio_dynomite.access.user import User
@@ -543,6 +543,9 @@ class Connection:
         If its client has left, the session goes on while it `has_commands`."""
         if isinstance(reason, Lost) and self.has_commands:
             self.pipe = _Nowhere(self.closed)
+            self.state.modes |= ABANDONED
+            self.postponed.is_abandoned = True
+            self.leave_core()
             self.shared.abandoned[self] = None
             self.shared.coordinator.turn.soon(self.go_on)  # unread replies may have delayed them
             return
