@@ -20,6 +20,8 @@ from trio_dynomite.storage.rocksdb.fetching import Batch, Fetcher
 
 THREADS_MAX = 64
 """As many reads at a time keep an SSD busy."""
+_STACK_BYTES = 1 << 20
+"""With the usual stacks, these threads would take a quarter of a `ulimit` of 2 GB."""
 _WAITS_MAX = 3
 """A batch that has slept so often has waited for the disk, and not only for Python's lock."""
 _TURN_S = 0.0005
@@ -84,6 +86,7 @@ class Reading:
         self._asked.put(batch)
         if len(self._threads) < min(self._under_way, THREADS_MAX):
             thread = threading.Thread(target=self._work, name="disk reading", daemon=True)
+            usual_bytes = threading.stack_size(_STACK_BYTES)
             try:
                 thread.start()
             except RuntimeError:  # the system's limit of threads
@@ -91,6 +94,8 @@ class Reading:
                     raise
             else:
                 self._threads.append(thread)
+            finally:
+                threading.stack_size(usual_bytes)
 
     def _work(self) -> None:
         while (batch := self._asked.get()) is not None and not self._is_closed:
