@@ -1,6 +1,6 @@
 """Bound what one request repeats.
 
-A request that reads each value once costs no more than the stored data does, so it has no limit. But a short
+A request that reads each value once is limited only by the memory of its node (`reply_max`). But a short
 request can name one large value a million times, or draw it that often. So whatever can use a value again
 counts that here, before it builds a reply or writes. The count depends only on the request and the data, so a
 request fails on every node or on none.
@@ -22,6 +22,7 @@ SHORT = 128
 UNCOUNTED = 16 << 20
 """The native core counts nothing, so it leaves a request to Python when the reply has so many bytes."""
 TOO_OFTEN = f"ERR a request can repeat {REPEATED_MAX >> 20} MB of values, and this one needs more"
+TOO_LONG = "ERR the reply is too long for the memory of the node: read less at a time"
 
 
 class Drawable[Element](Protocol):
@@ -37,6 +38,7 @@ class Drawable[Element](Protocol):
 class Repeats:
     """What one request has repeated. Its methods raise CommandError above the limit."""
 
+    reply_max: int = 1 << 62
     spent: int = 0
     _seen: set[Hashable] = field(factory=set)
 
@@ -57,11 +59,13 @@ class Repeats:
         self, names: Sequence[Name], read: Callable[[Name], Value], within: bytes | None = None
     ) -> list[Value]:
         """Return the value of each name. `within` is the key whose fields they are."""
-        values = []
+        values, size = [], 0
         for name in names:
             values.append(value := read(name))
             if value is not None and len(value) > SHORT:
                 self.note((within, name), len(value))
+                if (size := size + len(value)) > self.reply_max:
+                    raise CommandError(TOO_LONG)
         return values
 
     def drawn[Element](

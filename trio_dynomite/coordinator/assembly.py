@@ -145,7 +145,7 @@ def _add_requests(coordinator: Coordinator) -> None:
     turn, load = coordinator.turn, coordinator.load
     deadlines, executor = coordinator.deadlines, coordinator.executor
     parking, eviction = coordinator.parking, coordinator.eviction
-    long_replies = LongReplies(turn, load, executor.report_bug)
+    long_replies = LongReplies(turn, load, executor.keyspace, executor.report_bug)
     coordinator.roster.busy.long_work.append(long_replies.is_encoding)
     router = coordinator.router = Dispatcher(
         coordinator.table,

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 from attrs import define, field
 
 from trio_dynomite.commands.long_replies import LongReply, Pieces
+from trio_dynomite.commands.repeats import TOO_LONG, UNCOUNTED
 from trio_dynomite.coordinator.counters import Counters
 from trio_dynomite.coordinator.requests.internal_commands import DROP, may_change
 from trio_dynomite.errors import CommandError, UnreadableError
@@ -115,12 +116,20 @@ class Executor:
                     keyspace.expire_if_due(key, keyspace.now_ms)
             if keyspace.store.may_forget and spec.write and replica_set is not None and not _only_calls(spec):
                 keyspace.evict_lost(spec.keys(args))
-            return spec.handler(keyspace, args)  # type: ignore[misc]
+            reply = spec.handler(keyspace, args)  # type: ignore[misc]
+            return self.unless_too_long(spec, reply) if len(reply) > UNCOUNTED else reply
         except Exception as error:
             return self.failed(spec, error, args)
         finally:
             if not (self._is_nested or self.is_in_transaction):
                 self.keep_time()
+
+    def unless_too_long(self, spec: CommandSpec, reply: bytes) -> bytes:
+        """Return a reply, unless the node lacks the memory to send it. A write is done, so its reply goes. So
+        does a single value, which the node has been able to take."""
+        if len(reply) <= self.keyspace.reply_max or spec.write or spec.is_quick or spec.is_internal:
+            return reply
+        return self.failed(spec, CommandError(TOO_LONG))
 
     def _is_inner_script(self, spec: CommandSpec) -> bool:
         """Whether the request around it has named its keys. In its own arguments, they have no database."""
@@ -221,6 +230,8 @@ class Executor:
         """Return the error reply for a refused command, or for an exception in our code.
 
         `args` is None if it has read all its records before it has changed one."""
+        if isinstance(error, MemoryError) and not spec.write:
+            error = CommandError(TOO_LONG)
         if isinstance(error, CommandError):
             if self._is_request:
                 self._count_failure(spec, str(error))

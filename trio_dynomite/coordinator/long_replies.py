@@ -7,10 +7,14 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
+from trio_dynomite.commands.repeats import TOO_LONG
+from trio_dynomite.protocol import replies
+
 if TYPE_CHECKING:
     from trio_dynomite.cluster.replication.batch import Waiter
     from trio_dynomite.commands.long_replies import Pieces
     from trio_dynomite.coordinator.limits.load import Load
+    from trio_dynomite.storage.keyspace import StoreKeyspace
     from trio_dynomite.turn import Turn
 
 _ELEMENT_BYTES = 8
@@ -23,6 +27,7 @@ class LongReplies:
 
     turn: Turn
     load: Load
+    keyspace: StoreKeyspace
     on_bug: Callable[[str, Exception], bytes]
     """Reports an exception in our code, and returns the reply."""
     _waiting: deque[tuple[Pieces, Waiter]] = field(factory=deque, init=False)
@@ -46,10 +51,15 @@ class LongReplies:
             self._encoded.write(next(pieces))
         except StopIteration:
             self._answer(self._encoded.getvalue())
+        except MemoryError:
+            self._answer(replies.error(TOO_LONG))
         except Exception as error:
             self._answer(self.on_bug("a long reply", error))
         else:
-            self.turn.soon(self._slice)
+            if self._encoded.tell() > self.keyspace.reply_max:
+                self._answer(replies.error(TOO_LONG))
+            else:
+                self.turn.soon(self._slice)
 
     def _answer(self, reply: bytes) -> None:
         self._encoded = BytesIO()

@@ -203,6 +203,8 @@ cdef class Runner:
             is_done = self._run_on_collection(command, request, out, resp)
         if command.writes:
             keyspace.effects = None
+        elif out.size - before > _UNCOUNTED and out.size - before > self.host.reply_max:
+            is_done = False
         if not is_done:
             out.size, keyspace.hits, keyspace.misses = before, hits, misses
         elif keyspace.table.source is not None and keyspace.is_followed and keyspace.hits != hits:
@@ -296,6 +298,8 @@ cdef class Runner:
                 reply = command.spec.handler(host, args)
             except Exception as error:
                 reply = self.executor.failed(command.spec, error)
+            if <size_t>len(reply) > _UNCOUNTED:
+                reply = self.executor.unless_too_long(command.spec, reply)
         else:
             owner = replica_set.owner
             if self.is_in_transaction:

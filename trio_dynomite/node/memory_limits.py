@@ -6,19 +6,21 @@ from trio_dynomite.node.raw import RawNode
 from trio_dynomite.server.statistics.memory import cap_bytes, machine_bytes, resident_bytes
 
 _COPIES = 8
-"""What a request writes is copied several times until it is stored, and the node needs memory, too."""
+"""Values are copied several times until they are stored or sent, and the node needs memory, too."""
 _STRING_LEAST = 100 << 20
 """The default of a cluster, whose nodes must agree."""
 
 
 def fit_to_memory(node: RawNode, name: str) -> None:
-    """Limit the indexes, the strings that commands make, and what one request writes."""
+    """Limit the indexes, the strings that commands make, and what one request reads and writes."""
     settings, scripts = node.server.settings, node.server.scripts
     eviction, keyspace = node.coordinator.eviction, node.coordinator.keyspace
     eviction.index_limit = eviction.index_limit or _index_limit(settings, name)
     if settings.limits.bulk is None:
         keyspace.string_max = min(keyspace.string_max, max(cap_bytes() // _COPIES, _STRING_LEAST))
     keyspace.copied_max = max(min(cap_bytes(), machine_bytes()) // _COPIES, scripts.memory_max)
+    # Under a cap, memory that is only reserved counts, too.
+    keyspace.reply_max = max(min(cap_bytes() // 2, machine_bytes()) // _COPIES, _STRING_LEAST)
     scripts.growth = Growth(keyspace.copied_max, resident_bytes)
 
 

@@ -85,7 +85,7 @@ def error(text: str) -> bytes:
 
 def array(items: Sequence[bytes]) -> bytes:
     """Encode an array of encoded replies."""
-    return b"*%d\r\n%b" % (len(items), b"".join(items))
+    return b"".join([b"*%d\r\n" % len(items), *items])
 
 
 def bulk_array(values: Iterable[bytes]) -> bytes:
@@ -152,5 +152,12 @@ def is_error(reply: bytes) -> bool:
 
 def values_reply(values: list[bytes | None], resp: int) -> bytes:
     """An array of values, with nulls for those that are absent."""
-    null = NULL[resp]
-    return array([null if value is None else bulk(value) for value in values])
+    parts = [b"*%d\r\n" % len(values)]
+    for value in values:
+        if value is None:
+            parts.append(NULL[resp])
+        elif len(value) < len(_SMALL_BULK_HEADS):
+            parts.append(bulk(value))
+        else:  # so that it is copied only once
+            parts += (b"$%d\r\n" % len(value), value, b"\r\n")
+    return b"".join(parts)

@@ -92,6 +92,8 @@ class StoreKeyspace(Reads):
     """The elements that one command may copy, if replicas must do the same."""
     copied_max: int = field(default=1 << 62, kw_only=True)
     """The bytes that the commands of one request may copy, unless there is only one."""
+    reply_max: int = field(default=1 << 62, kw_only=True)
+    """The bytes of the longest reply to a read of several values."""
     _copied: int = field(default=0, init=False)
     _copied_ms: int = field(default=0, init=False)
     shared_repeats: Repeats | None = field(default=None, kw_only=True)
@@ -541,7 +543,7 @@ class StoreKeyspace(Reads):
 
     def repeats(self) -> Repeats:
         """Return what counts the values that the running command uses again."""
-        return self.shared_repeats or Repeats()
+        return self.shared_repeats or Repeats(self.reply_max)
 
     def check_copy(self, count: int, size: int) -> None:
         """Raise CommandError if copying so many elements could take longer than peers wait, or so many

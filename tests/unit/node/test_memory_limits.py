@@ -2,6 +2,7 @@
 
 import pytest
 
+from trio_dynomite.commands.repeats import TOO_LONG
 from trio_dynomite.node import memory_limits
 from trio_dynomite.testing.sim_cluster import SimCluster
 
@@ -9,17 +10,17 @@ MB, GB = 1 << 20, 1 << 30
 
 
 @pytest.mark.parametrize(
-    ("nodes", "cap", "string_max", "growth"),
+    ("nodes", "cap", "string_max", "growth", "reply_max"),
     [
-        ("a1", 1 << 62, 512 * MB, 2 * GB),
-        ("a1", 4 * GB, 512 * MB, 512 * MB),
-        ("a1", 2 * GB, 256 * MB, 256 * MB),
-        ("a1", 256 * MB, 100 * MB, 256 * MB),
-        ("a1 b1 c1", 256 * MB, 100 * MB, 256 * MB),
+        ("a1", 1 << 62, 512 * MB, 2 * GB, 2 * GB),
+        ("a1", 4 * GB, 512 * MB, 512 * MB, 256 * MB),
+        ("a1", 2 * GB, 256 * MB, 256 * MB, 128 * MB),
+        ("a1", 256 * MB, 100 * MB, 256 * MB, 100 * MB),
+        ("a1 b1 c1", 256 * MB, 100 * MB, 256 * MB, 100 * MB),
     ],
 )
 def test_limits_follow_the_memory_of_the_process(
-    monkeypatch: pytest.MonkeyPatch, nodes: str, cap: int, string_max: int, growth: int
+    monkeypatch: pytest.MonkeyPatch, nodes: str, cap: int, string_max: int, growth: int, reply_max: int
 ) -> None:
     monkeypatch.setattr(memory_limits, "cap_bytes", lambda: cap)
     monkeypatch.setattr(memory_limits, "machine_bytes", lambda: 16 * GB)
@@ -27,3 +28,22 @@ def test_limits_follow_the_memory_of_the_process(
     memory_limits.fit_to_memory(node, "a1")
     assert node.coordinator.keyspace.string_max == string_max
     assert node.server.scripts.growth.most == node.coordinator.keyspace.copied_max == growth
+    assert node.coordinator.keyspace.reply_max == reply_max
+
+
+@pytest.mark.parametrize("has_core", [True, False])
+def test_reads_of_several_values_are_refused_if_the_reply_would_not_fit(has_core: bool) -> None:
+    cluster, value = SimCluster.started("a1", has_core=has_core), "x" * MB
+    cluster._node("a1").raw.coordinator.keyspace.reply_max = 18 * MB
+    keys = [f"k{number}" for number in range(20)]
+    for key in keys:
+        cluster.ask(
+            "a1", ["SET", key, value], ["HSET", "h", key, value], ["RPUSH", "l", *[value[:1000]] * 1000]
+        )
+    cluster.ask("a1", ["SET", "one", value * 20])
+
+    for refused in (["MGET", *keys], ["HMGET", "h", *keys], "HGETALL h", "LRANGE l 0 -1"):
+        assert cluster.ask("a1", refused) == TOO_LONG
+    assert cluster.ask("a1", ["MGET", *keys[:17]]) == [value] * 17
+    assert len(cluster.ask("a1", "GET one")) == 20 * MB
+    assert len(cluster.ask("a1", "LPOP l 20000")) == 20_000

@@ -329,7 +329,7 @@ class Copies:
         keyspace.scripts, keyspace.string_max, keyspace.on_event = own.scripts, own.string_max, own.on_event
         keyspace.wants_events, keyspace.event_classes = own.wants_events, own.event_classes
         keyspace.copy_max, keyspace.may_splice = own.copy_max, own.may_splice
-        keyspace.copied_max = own.copied_max
+        keyspace.copied_max, keyspace.reply_max = own.copied_max, own.reply_max
         keyspace.effects = effects = list[Any]()
         self._executor.run = run = Run()
         self._store.may_lack_horizons = bool(self._unsure)
