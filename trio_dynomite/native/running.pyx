@@ -8,8 +8,9 @@ Native functions work on a copy of the node's clock. `to_python` gives the clock
 cimport cython
 from libc.stdint cimport int64_t, uint8_t, uint64_t
 
-from trio_dynomite.commands.repeats import UNCOUNTED
+from trio_dynomite.commands.repeats import TOO_LONG, UNCOUNTED
 from trio_dynomite.commands.transaction_replies import TransactionReplies
+from trio_dynomite.protocol.replies import error as error_reply
 
 from trio_dynomite.native.buffers cimport Buffer, Packed, add, add_array, add_integer
 from trio_dynomite.native.clients cimport ReplicaSet
@@ -26,6 +27,7 @@ from trio_dynomite.native.server_cache cimport ServerCache
 from trio_dynomite.native.table cimport IRREGULAR, TRANSACTION, Command
 
 cdef size_t _UNCOUNTED = UNCOUNTED
+cdef bytes _TOO_LONG = error_reply(TOO_LONG)
 
 
 @cython.final
@@ -161,14 +163,20 @@ cdef class Runner:
         cdef int count = open_transaction(request, &data)
         if self.keyspace.usage is not None:
             self.evictor.owner.found_room()  # else its scripts could be refused for what it writes itself
-        add_array(out, count)
         cdef size_t start = out.size, before
+        cdef bint has_written = False
+        add_array(out, count)
         replies = None
         self.is_in_transaction, self.has_held_time = True, False
         try:
             for _ in range(count):
                 if not read_packed(&data, &one) or self.placer.place(None, &one) is not replica_set:
                     raise RuntimeError("a transaction has changed since it was checked")
+                if replies is not None and not has_written and out.size - start > self.host.reply_max:
+                    out.size = start
+                    add(out, <const char*>_TOO_LONG, len(_TOO_LONG))
+                    break
+                has_written |= (<Command>one.command).writes
                 if replies is not None:
                     _run_counted(self, replies, replica_set, &one, out, resp)
                     continue

@@ -47,3 +47,18 @@ def test_reads_of_several_values_are_refused_if_the_reply_would_not_fit(has_core
     assert cluster.ask("a1", ["MGET", *keys[:17]]) == [value] * 17
     assert len(cluster.ask("a1", "GET one")) == 20 * MB
     assert len(cluster.ask("a1", "LPOP l 20000")) == 20_000
+
+
+@pytest.mark.parametrize("has_core", [True, False])
+@pytest.mark.parametrize(("node", "database"), [("a1", 0), ("b1", 0), ("b1", 1)])
+def test_transaction_with_too_long_replies_is_refused_whole_unless_it_has_written(
+    node: str, database: int, has_core: bool
+) -> None:
+    cluster, value = SimCluster.started("a1 b1 c1", has_core=has_core), "x" * MB
+    for name in ("a1", "b1", "c1"):
+        cluster._node(name).raw.coordinator.keyspace.reply_max = 18 * MB
+    client, reads = cluster.connect(node), [f"GET {{t}}{number}" for number in range(20)]
+    client.pipeline(f"SELECT {database}", *[["SET", f"{{t}}{number}", value] for number in range(20)])
+
+    assert client.pipeline("MULTI", *reads, "INCR {t}n", "EXEC")[-1] == TOO_LONG
+    assert client.pipeline("MULTI", "INCR {t}n", *reads, "EXEC")[-1] == [1, *[value] * 20]

@@ -18,7 +18,7 @@ from trio_dynomite.commands.keys.sort_options import sort_keys
 from trio_dynomite.commands.keyspace import BLOCKED
 from trio_dynomite.commands.memcached.specs import MEMCACHED_SPECS
 from trio_dynomite.commands.numeric import parse_int64
-from trio_dynomite.commands.repeats import UNCOUNTED
+from trio_dynomite.commands.repeats import TOO_LONG, UNCOUNTED
 from trio_dynomite.commands.scripting.declared import uses_declared_keys_only
 from trio_dynomite.commands.spec import CommandSpec, Lua, Routing
 from trio_dynomite.commands.table import TABLE, find, lookup
@@ -298,13 +298,18 @@ def _run_uncounted(
 def _run_counted(
     ks: Any, commands: list[bytes | list[bytes]], done: int, last_size: int, start: bytes
 ) -> bytes:
-    """Run the commands after the first `done`, whose replies are in `start`, and return the whole array."""
-    replies, counted = [start], TransactionReplies(ks)
+    """Run the commands after the first `done`, whose replies are in `start`, and return the whole array.
+
+    Until one may have written, all can still be refused together."""
+    replies, size, counted = [start], len(start), TransactionReplies(ks)
+    first_write = next((at for at, entry in enumerate(commands) if _may_write(entry)), len(commands))
     try:
         last = commands[done - 1]
         if isinstance(last, list) and (spec := INTERNAL.get(last[0]) or find(last)) is not None:
             counted.note(spec, last, last_size)
-        for entry in commands[done:]:
+        for at, entry in enumerate(commands[done:], done):
+            if size > ks.reply_max and at <= first_write:
+                return error(TOO_LONG)
             if isinstance(entry, bytes) or (spec := INTERNAL.get(entry[0]) or find(entry)) is None:
                 replies.append(entry if isinstance(entry, bytes) else _run(ks, entry))
             elif (refusal := counted.refusal(spec, entry)) is not None:
@@ -312,9 +317,16 @@ def _run_counted(
             else:
                 replies.append(_run(ks, entry))
                 counted.note(spec, entry, len(replies[-1]))
+            size += len(replies[-1])
     finally:
         counted.close()
     return b"".join(replies)
+
+
+def _may_write(entry: bytes | list[bytes]) -> bool:
+    if isinstance(entry, bytes) or (spec := INTERNAL.get(entry[0]) or find(entry)) is None:
+        return False
+    return not only_reads(spec, entry)
 
 
 def uses_of(requests: Iterable[list[bytes]], database: int = 0) -> Iterator[tuple[bytes, Use]]:
