@@ -81,8 +81,9 @@ def growth_by_late_reader(processes: list[LocalNode], place: int, requests: byte
         pytest.param(SMALL * 1000, marks=pytest.mark.thorough),
         pytest.param(command(b"SET", b"other", b"1"), marks=pytest.mark.thorough),
         pytest.param(command(b"SELECT", b"0") + command(b"SET", b"other", b"1"), marks=pytest.mark.thorough),
+        pytest.param(command(b"DYNO_CONFIG:CONN_CONSISTENCY", b"DC_SAFE_QUORUM"), marks=pytest.mark.thorough),
     ],
-    ids=["alone", "after small reads", "after a write", "after a command without keys"],
+    ids=["alone", "after small reads", "after a write", "after a command without keys", "with comparisons"],
 )
 def test_client_that_reads_late_fills_no_process(
     processes: list[LocalNode], place: int, before: bytes

@@ -66,6 +66,10 @@ class Postponed:
         """Count a reply that waits in the client's queue."""
         self._held += len(reply)
 
+    def expect(self, size: int) -> None:
+        """Count replies that are made, but wait for a comparison. They count until the queue is empty."""
+        self._held += size
+
     def release(self, replies: bytes, *, are_all: bool) -> None:
         """Count replies that have left the queue. Messages and short replies may never have been counted."""
         self._held = max(0, self._held - len(replies))

@@ -439,9 +439,11 @@ class Connection:
 
     def must_stop(self, waiting_bytes: int) -> bool:
         """Whether a run of commands ends at one whose reply comes later. The load had `waiting_bytes` before
-        the run, and has grown by the replies that wait for a comparison."""
-        has_made_much = self.shared.coordinator.load.waiting_bytes > waiting_bytes + TURN_BYTES
-        return self.stalled is not None or has_made_much or self.must_pause
+        the run, and has grown by the replies that wait for a comparison. If many, they are counted."""
+        made = self.shared.coordinator.load.waiting_bytes - waiting_bytes
+        if made > TURN_BYTES:
+            self.postponed.expect(made)
+        return self.stalled is not None or made > TURN_BYTES or self.must_pause
 
     def _resume(self) -> None:
         is_full = self.must_pause or self.pipe.unsent > self.shared.output_max
