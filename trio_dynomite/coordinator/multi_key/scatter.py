@@ -32,6 +32,8 @@ if TYPE_CHECKING:
 
 _KEYS_A_READ = 500
 """The native core runs a command of so many keys, which makes up for running it twice."""
+_REPEATS_SENT = 16
+"""A read may name so many keys again, and still sends them, so that each counts in `keyspace_hits`."""
 
 
 @define(eq=False)
@@ -179,11 +181,13 @@ def shortfall_of(replica_sets: Iterable[ReplicaSet], level: Level) -> str | None
 
 
 def _group(router: Router, spec: CommandSpec, args: list[bytes]) -> dict[ReplicaSet, list[int]]:
-    """Return the places of the keys of each replica set. A value is fetched only once."""
+    """Return the places of the keys of each replica set. With many repeats, a value is read only once."""
     groups: dict[ReplicaSet, list[int]] = {}
     of_key, keys = router.table.of_key, spec.keys(args)
     places: Iterable[tuple[bytes, int]] = zip(keys, range(len(keys)), strict=True)
-    for key, at in dict(places).items() if spec.routing is Routing.GATHER else places:
+    if spec.routing is Routing.GATHER and len(keys) - len(set(keys)) > _REPEATS_SENT:
+        places = dict(places).items()
+    for key, at in places:
         groups.setdefault(of_key(key), []).append(at)
     return groups
 
