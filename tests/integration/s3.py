@@ -9,7 +9,7 @@ from pathlib import Path
 import httpx
 
 from tests.needs import need
-from trio_dynomite.testing.local import HOST, PATIENCE_S, free_ports, wait_until
+from trio_dynomite.testing.local import HOST, PATIENCE_S, held_ports, wait_until
 
 BUCKET = "s3://bucket/folder"
 _KEY, _SECRET = "key", "long secret"
@@ -19,15 +19,15 @@ _KEY, _SECRET = "key", "long secret"
 def s3_server(root: Path) -> Iterator[dict[str, str]]:
     """Serve `BUCKET` from `root` with rclone, and give the environment of its clients."""
     (root / "bucket").mkdir(parents=True)
-    (port,) = free_ports(1)
-    options = ["--addr", f"{HOST}:{port}", "--auth-key", f"{_KEY},{_SECRET}", "--dir-cache-time", "0s"]
-    command = [need("rclone"), "serve", "s3", "--config", "/dev/null", "--quiet", *options, str(root)]
-    with subprocess.Popen(command, stdin=subprocess.DEVNULL) as server:
-        try:
-            wait_until(lambda: _listens(port), "rclone listens")
-            yield environment(port)
-        finally:
-            server.kill()
+    with held_ports(1) as (port,):
+        options = ["--addr", f"{HOST}:{port}", "--auth-key", f"{_KEY},{_SECRET}", "--dir-cache-time", "0s"]
+        command = [need("rclone"), "serve", "s3", "--config", "/dev/null", "--quiet", *options, str(root)]
+        with subprocess.Popen(command, stdin=subprocess.DEVNULL) as server:
+            try:
+                wait_until(lambda: _listens(port), "rclone listens")
+                yield environment(port)
+            finally:
+                server.kill()
 
 
 @contextmanager

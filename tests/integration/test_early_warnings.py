@@ -17,7 +17,7 @@ from tests.integration.admin_port import get, has_problem
 from tests.integration.cluster import key_led_by
 from trio_dynomite.config.edits import Edit
 from trio_dynomite.config.file import ConfigFile
-from trio_dynomite.testing.local import free_ports, wait_until
+from trio_dynomite.testing.local import wait_until
 
 pytestmark = pytest.mark.integration
 
@@ -83,10 +83,10 @@ def test_the_load_of_a_primary_includes_forwarded_requests(make_cluster):
     wait_until(has_more_load_than_own_requests, "node2 shows its load")
 
 
-def test_a_node_starts_from_the_file_of_join_while_cluster_toml_lacks_it(make_cluster):
+def test_a_node_starts_from_the_file_of_join_while_cluster_toml_lacks_it(make_cluster, hold_ports):
     cluster = make_cluster({"dc1": [1]}, {"cluster": {"name": "local", "seeds": []}})
     file, first = cluster.directory / "cluster.toml", cluster["node1"]
-    port, seed = min(free_ports(10)), f"{first.host}:{first.peer_port}"
+    port, seed = hold_ports(10)[0], f"{first.host}:{first.peer_port}"
     join = ("join", seed, "--rack", "rack2", "--name", "new", "--host", first.host, "--base-port", port)
     assert "--add" not in forking.run(*join, "--no-start", "--file", file).stderr
     assert "rebalance --add new" in forking.run(*join, "--no-start", "--file", file).stderr

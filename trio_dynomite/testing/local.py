@@ -399,18 +399,6 @@ def held_ports(count: int) -> Iterator[list[int]]:
         yield ports
 
 
-def free_ports(count: int) -> list[int]:
-    """Free ports of 127.0.0.1, whose shard ports are free as well.
-
-    This process returns a port again only after all the others. Another process may take it at any time,
-    which `held_ports` prevents."""
-    ports: list[int] = []
-    for _ in range(count):
-        with held_ports(1) as held:
-            ports += held
-    return ports
-
-
 @contextmanager
 def _hold(port: int) -> Iterator[None]:
     with socket.socket() as own, socket.socket() as shard:

@@ -9,24 +9,29 @@ from typing import NoReturn
 
 import pytest
 
+from tests.servers import HoldPorts
 from trio_dynomite.config.load import load
 from trio_dynomite.config.nodes import ABOVE
 from trio_dynomite.errors import DynomiteError
 from trio_dynomite.testing import local
 
 
-def test_no_port_is_returned_twice_or_is_the_shard_port_of_another() -> None:
-    ports = [port for _ in range(100) for port in local.free_ports(2)]
-    assert len({*ports, *[port + ABOVE for port in ports]}) == 400
+def test_no_port_is_held_twice_or_is_the_shard_port_of_another(hold_ports: HoldPorts) -> None:
+    ports = [port for _ in range(50) for port in hold_ports(2)]
+    assert len({*ports, *[port + ABOVE for port in ports]}) == 200
 
 
 @pytest.mark.parametrize("above", [0, ABOVE])
-def test_a_port_is_skipped_while_it_is_taken(monkeypatch: pytest.MonkeyPatch, above: int) -> None:
-    (port,) = local.free_ports(1)
+def test_a_port_is_skipped_while_it_is_taken(
+    hold_ports: HoldPorts, monkeypatch: pytest.MonkeyPatch, above: int
+) -> None:
+    # The port is free at another address, where no other test takes it while it is held at the usual one.
+    (port,) = hold_ports(1)
+    monkeypatch.setattr(local, "HOST", "127.0.0.2")
     monkeypatch.setattr(local, "PORTS", range(port, port + 1))
     with socket.create_server((local.HOST, port + above)), pytest.raises(DynomiteError, match="no 1 free"):
-        local.free_ports(1)
-    assert local.free_ports(1) == [port]
+        hold_ports(1)
+    assert hold_ports(1) == [port]
 
 
 def test_held_ports_are_consecutive(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -47,7 +52,8 @@ def test_another_process_gets_no_port_of_a_cluster() -> None:
     try:
         port = cluster["node1"].port
         code = f"from trio_dynomite.testing import local; local.PORTS = range({port}, {port + 5}); "
-        other = subprocess.run([sys.executable, "-c", code + "local.free_ports(1)"], capture_output=True)
+        code += "local.held_ports(1).__enter__()"
+        other = subprocess.run([sys.executable, "-c", code], capture_output=True)
     finally:
         cluster.end()
     assert b"has no 1 free ports" in other.stderr
