@@ -6,6 +6,7 @@ for anything.
 """
 
 from collections.abc import Callable, Sequence
+from itertools import chain
 from operator import setitem
 from sys import getsizeof
 from typing import Any, ClassVar
@@ -123,7 +124,8 @@ class ListBody:
         """As in `Body`."""
         if isinstance(self.items, SizedSequence):
             return self.items.live_size
-        return extrapolated(map(len, self.items), LOOKED_AT, len(self))
+        last = [self.items[-1]] if len(self) > LOOKED_AT else []  # a queue's new elements may be far longer
+        return extrapolated(map(len, chain(last, self.items)), LOOKED_AT, len(self))
 
     def overhead(self) -> int:
         """As in `Body`."""

@@ -6,7 +6,7 @@ stay equal. Ids in operations have 16 bytes (`entry_id.py`).
 """
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from itertools import islice
+from itertools import chain, islice
 from sys import getsizeof
 from types import MappingProxyType
 from typing import Any, ClassVar
@@ -300,7 +300,8 @@ class StreamBody:
         """As in `Body`."""
         if isinstance(self.entries, SizedEntries):
             return self.entries.live_size + self.groups_size
-        sizes = (sum(map(len, fields)) for fields in self.entries.values())
+        last = [self.entries.peekitem(-1)[1]] if len(self) > LOOKED_AT else []  # as for a list
+        sizes = (sum(map(len, fields)) for fields in chain(last, self.entries.values()))
         return extrapolated(sizes, LOOKED_AT, len(self)) + self.groups_size
 
     def overhead(self) -> int:

@@ -23,6 +23,8 @@ from trio_dynomite.storage.sizes import LARGE_BYTES, weight
 
 KEY_BYTES, NODE_BYTES = 8 << 20, 32 << 20
 """The most memory for the patches of one key, and for all."""
+DISK_KEY_BYTES, DISK_NODE_BYTES = 64 << 20, 128 << 20
+"""The same with a disk. There, a value may be larger than the memory that a whole copy takes."""
 _ELEMENTS_MIN = 8
 _PATCH_BYTES, _TRAIL_BYTES = 48, 1000
 """Memory for a patch beside its own bytes, and for a trail without patches."""
@@ -82,12 +84,12 @@ class Patches:
         self.size += size
         if trail.size > trail.size_max:
             self._shorten(key, trail, record)
-        while self.size > NODE_BYTES:
+        while self.size > (DISK_NODE_BYTES if self.is_on_disk else NODE_BYTES):
             self._drop(next(iter(self.trails)))
 
     def _shorten(self, key: bytes, trail: Trail, record: Record) -> None:
         """Drop the oldest patches, if the trail is longer than it is worth for this value."""
-        trail.size_max = min(KEY_BYTES, weight(key, record))
+        trail.size_max = min(DISK_KEY_BYTES if self.is_on_disk else KEY_BYTES, weight(key, record))
         if trail.size <= trail.size_max:
             return
         while trail.patches and trail.size > trail.size_max * 7 // 8:  # so that the next write need not weigh

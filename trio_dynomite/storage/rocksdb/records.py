@@ -55,6 +55,8 @@ _CELLS_SHARE = 4
 """Cells may take this fraction of the cache from the records."""
 _STRETCH = 1024
 """How many numbers are reserved at a time."""
+_TRIED_MAX = 1 << 20
+"""A body whose samples make it longer is not read whole to find out whether it can be packed."""
 _NO_NOTE = (0, None)
 
 
@@ -181,8 +183,10 @@ class Book:
         is_in_containers, count = type(body.containers) is DiskContainers, count_of(body)
         if is_in_containers and count > body.containers.small_at:
             return
-        small = self.packing.adopted((*record[:COUNTS], body.on(MEMORY))) if is_in_containers else record
-        size = len(self.packing.encode(small))
+        small, size = record, body.content_size() if is_in_containers else 0
+        if size <= max(self.packed_max, _TRIED_MAX):
+            small = self.packing.adopted((*record[:COUNTS], body.on(MEMORY))) if is_in_containers else record
+            size = len(self.packing.encode(small))
         if size > self.packed_max or count > ELEMENTS_MAX:
             record = record if is_in_containers else self._in_containers(name, record)
             containers = record[COUNTS].containers

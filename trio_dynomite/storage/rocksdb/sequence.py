@@ -22,13 +22,15 @@ writes."""
 _CHUNK = 256
 _AHEAD_MAX = 1024
 """The most elements that are fetched for a use."""
+_AHEAD_BYTES = 16 << 20
+"""The most that is fetched for pops that wait behind others."""
 _NEAR_BYTES, _KEY_BYTES = BLOCK_BYTES // 2, 30
 
 
 class DiskSequence:
     """Implements what lists need of `collections.deque`, on disk."""
 
-    __slots__ = ("_area", "_awaited", "_prefix", "_read", "_stride", "head", "tail")
+    __slots__ = ("_area", "_awaited", "_longest", "_prefix", "_read", "_stride", "head", "tail")
 
     def __init__(self, area: Area, head: int = _MIDDLE, tail: int = _MIDDLE) -> None:
         self._area, self._prefix = area, area.prefix
@@ -38,6 +40,8 @@ class DiskSequence:
         """The position after the last element."""
         self._awaited = [0, 0]
         """For the right and the left end: how many elements were fetched for pops that have yet to run."""
+        self._longest = 0
+        """The bytes of the longest element that was added or taken since the list was opened."""
         self._read = range(0)
         """The positions of the last slice. RocksDB probably still has their blocks."""
         self._stride = 1
@@ -107,7 +111,8 @@ class DiskSequence:
         Some of those never run, so their count begins again now and then."""
         count, awaited = max(0, min(pop.number, _AHEAD_MAX)), self._awaited[pop.is_left] % _AHEAD_MAX
         self._awaited[pop.is_left] = awaited + count
-        return [*range(min(count, awaited)), *range(awaited, awaited + count)]
+        later = range(awaited, awaited + count) if awaited * self._longest <= _AHEAD_BYTES else ()
+        return [*range(min(count, awaited)), *later]
 
     def __getitem__(self, index: int) -> bytes:
         element = self._area.get(self._key(self._position(index)))
@@ -156,6 +161,7 @@ class DiskSequence:
         prefix = self._prefix
         pairs = {prefix + at.to_bytes(8): element for at, element in enumerate(elements, first)}
         self._area.put_all(pairs)
+        self._longest = max([self._longest, *map(len, pairs.values())])
         return len(pairs)
 
     def extendleft(self, elements: Iterable[bytes]) -> None:
@@ -163,6 +169,7 @@ class DiskSequence:
         for element in elements:
             self.head -= 1
             self._area.put(self._key(self.head), element)
+            self._longest = max(self._longest, len(element))
 
     def pop(self) -> bytes:
         """Remove and return the last element."""
@@ -182,6 +189,7 @@ class DiskSequence:
         element = self._area.get(key := self._prefix + position.to_bytes(8))
         assert element is not None
         self._area.put(key, None)
+        self._longest = max(self._longest, len(element))
         if self._awaited[is_left]:
             self._awaited[is_left] -= 1
         return element

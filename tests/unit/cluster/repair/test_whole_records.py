@@ -58,3 +58,21 @@ def test_a_list_is_sent_whole_if_its_patches_are_gone(monkeypatch: pytest.Monkey
 
     assert not cluster.differences()
     assert cluster.bytes_sent - before > COPY
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("add", [["RPUSH", "k"], ["XADD", "k", "*", "f"]], ids=["list", "stream"])
+def test_a_queue_on_disk_is_not_sent_whole_for_a_few_long_jobs(add: list[str]) -> None:
+    cluster, job = SimCluster.started(storage="rocksdb"), "j" * (3 << 20)
+    cluster.ask("a1", *[[*add, "short"]] * 50)
+    cluster.ask_each("a1", [[*add, job]] * 12)
+    cluster.wait(0.3)
+    cluster.stop("c1")
+    cluster.ask_each("a1", [[*add, job]] * 3)
+    before = cluster.bytes_sent
+
+    cluster.start("c1")
+    cluster.wait_settled()
+
+    assert cluster.bytes_sent - before < 12 * len(job)
+    assert not cluster.differences()

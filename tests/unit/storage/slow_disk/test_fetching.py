@@ -6,6 +6,7 @@ import pytest
 
 from tests.rocks import counted
 from tests.unit.storage.slow_disk.subject import HOME, READ_S, a_cluster, fill_large, sent, store_of
+from trio_dynomite.data.sequence import ListBody
 from trio_dynomite.model import Level
 from trio_dynomite.storage.rocksdb.fetching import Batch
 from trio_dynomite.storage.rocksdb.records import Book
@@ -204,6 +205,34 @@ def test_concurrent_lpops_wait_for_the_disk_together_while_others_are_served(
 
     simulation.run_for(READ_S)
     assert (sorted([int(one) for (one,) in popped]), waited_for) == ([*range(20)], [])
+
+
+def test_pops_that_wait_together_fetch_few_long_jobs(has_core: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+    simulation, job = a_cluster([1], has_core), "j" * (1 << 20)
+    sent(simulation, *[f"RPUSH q {job}"] * 40)
+    simulation.run_for(2)
+    monkeypatch.setattr(slow_disk, "_AT_HAND", 0)
+
+    popped = [sent(simulation, "LPOP q") for _ in range(40)]
+    simulation.run_for(READ_S / 2)
+    assert 10 < len(store_of(simulation).fetcher.wanted) < 20
+
+    simulation.run_for(2)
+    assert popped == [[job.encode()]] * 40
+
+
+def test_a_queue_of_long_jobs_is_not_read_whole_when_it_gets_short(
+    has_core: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    simulation, job = a_cluster([1], has_core), "j" * (1 << 20)
+    sent(simulation, *["RPUSH q short"] * 200, *[f"RPUSH q {job}"] * 30)
+    simulation.run_for(2)
+    monkeypatch.setattr(ListBody, "on", lambda body, containers: pytest.fail("it was copied"))
+
+    replies = sent(simulation, "LTRIM q 200 -1", "LLEN q")
+    simulation.run_for(2)
+
+    assert replies == [b"OK", 30]
 
 
 def test_a_malformed_request_does_not_stop_the_fetching_for_others(
