@@ -208,7 +208,7 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
         "clients_cut_off": Advice(
             WARNING,
             "{name} has disconnected {count} client{s}",
-            "They left too many messages unread, or sent more than limits.client_input.",
+            "They left too many messages or replies unread, or sent more than limits.client_input.",
             "Let subscribers read faster, or raise the limit:",
             "CONFIG GET client-*-buffer-limit",
         ),

@@ -13,6 +13,8 @@ from trio_dynomite.config.security import TLS_ONLY, Use
 from trio_dynomite.errors import DynomiteError
 from trio_dynomite.logs import get_logger
 from trio_dynomite.network.hub.handshakes import Handshakes
+from trio_dynomite.network.hub.unread import Unread
+from trio_dynomite.node.memory_limits import unread_max
 from trio_dynomite.node.sockets import open_client
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.protocol.replies import error
@@ -54,6 +56,17 @@ class Listeners:
     clients: list[Listener] = field(factory=list)
     shards: list[Listener] = field(factory=list)
     """For Redis Cluster clients. If the ports are taken, the node starts without these."""
+    unread: Unread = field(init=False)
+
+    def __attrs_post_init__(self) -> None:
+        each_max = self.server.settings.limits.client_output
+        self.unread = Unread(each_max, unread_max(each_max), self._limit_output, self._count_cut_off)
+
+    def _limit_output(self, most: int) -> None:
+        self.server.connections.output_max = most
+
+    def _count_cut_off(self) -> None:
+        self.server.statistics.cut_off += 1
 
     def make(self, entrance: Entrance) -> None:
         """Make the listeners, without opening them."""
@@ -78,6 +91,7 @@ class Listeners:
         self.peers = self._listener(own.peer_port, entrance.accept)
         self.peers.output_max, self.peers.gate = 2 * limits.peer_output, store.peer_gate
         self.peers.traffic, self.peers.spool_max = server.statistics.peer_traffic, 0
+        self.peers.unread = None
         ports = own.client_port, own.client_tls_port
         add(self.clients, "client_port", ports, self._accept_client, _PLAIN_REDIS)
         ports = node.shard_port, node.shard_tls_port if own.client_tls_port else 0
@@ -103,7 +117,9 @@ class Listeners:
     def _listener(self, port: int, serve: Serve, path: str = "") -> Listener:
         server, limits = self.server, self.server.settings.limits
         host, gate = server.settings.node(server.coordinator.node.name).host, server.coordinator.store.gate
-        listener = Listener(self.hub, host, port, serve, limits.client_output, gate, path=path)
+        listener = Listener(
+            self.hub, host, port, serve, limits.client_output, gate, path=path, unread=self.unread
+        )
         listener.traffic, listener.keepalive_s = server.statistics.traffic, lambda: server.keepalive_s
         listener.on_no_room, listener.spool_max = self._count_no_room, limits.client_input
         return listener

@@ -9,6 +9,7 @@ _COPIES = 8
 """Values are copied several times until they are stored or sent, and the node needs memory, too."""
 _STRING_LEAST = 100 << 20
 """The default of a cluster, whose nodes must agree."""
+_UNREAD_REPLIES = 3
 
 
 def fit_to_memory(node: RawNode, name: str) -> None:
@@ -19,9 +20,19 @@ def fit_to_memory(node: RawNode, name: str) -> None:
     if settings.limits.bulk is None:
         keyspace.string_max = min(keyspace.string_max, max(cap_bytes() // _COPIES, _STRING_LEAST))
     keyspace.copied_max = max(min(cap_bytes(), machine_bytes()) // _COPIES, scripts.memory_max)
-    # Under a cap, memory that is only reserved counts, too.
-    keyspace.reply_max = max(min(cap_bytes() // 2, machine_bytes()) // _COPIES, _STRING_LEAST)
+    keyspace.reply_max = reply_max()
     scripts.growth = Growth(keyspace.copied_max, resident_bytes)
+
+
+def reply_max() -> int:
+    """Return the bytes that a reply with several values may have."""
+    # Under a cap, memory that is only reserved counts, too.
+    return max(min(cap_bytes() // 2, machine_bytes()) // _COPIES, _STRING_LEAST)
+
+
+def unread_max(each_max: int) -> int:
+    """Return the bytes of replies that all clients together may leave unread, if one may leave these."""
+    return _UNREAD_REPLIES * max(reply_max(), each_max)
 
 
 def _index_limit(settings: Settings, name: str) -> int:

@@ -20,6 +20,7 @@ from trio_dynomite.model import Endpoint
 from trio_dynomite.network.hub.channel import Channel, Traffic
 from trio_dynomite.network.hub.gated import GatedChannel
 from trio_dynomite.network.hub.hub import Hub
+from trio_dynomite.network.hub.unread import Unread
 from trio_dynomite.storage.gate import Gate
 
 _ACCEPTING_S = 0.00005
@@ -51,6 +52,7 @@ class Listener:
     """Holds output back until storage has confirmed the writes."""
     path: str = field(default="", kw_only=True)
     """A Unix socket, in place of the host and port."""
+    unread: Unread | None = field(default=None, kw_only=True)
     spool_max: int = field(default=0, kw_only=True)
     traffic: Traffic = field(factory=Traffic, kw_only=True)
     keepalive_s: Callable[[], int] = field(kw_only=True, default=lambda: 0)
@@ -117,7 +119,14 @@ class Listener:
 
     def _channel(self, sock: socket.socket) -> Channel:
         make = Channel if self.gate is None else partial(GatedChannel, gate=self.gate)
-        return make(self.hub, sock, self.output_max, spool_max=self.spool_max, traffic=self.traffic)
+        return make(
+            self.hub,
+            sock,
+            self.output_max,
+            unread=self.unread,
+            spool_max=self.spool_max,
+            traffic=self.traffic,
+        )
 
     def close(self, reason: str = "") -> None:
         """Listen no more."""

@@ -20,6 +20,7 @@ from trio_dynomite.protocol.pipe import Handler, Lost
 
 if TYPE_CHECKING:
     from trio_dynomite.network.hub.hub import Hub
+    from trio_dynomite.network.hub.unread import Unread
 
 _READ_BYTES = 1 << 16
 _JOIN_BYTES = 1 << 20
@@ -60,6 +61,8 @@ class Channel:
     fd: int = field(init=False)
     output_max: int = 64 << 20
     """With more unsent bytes, the handler gets no input."""
+    unread: Unread | None = field(default=None, kw_only=True)
+    """If it is a client's: that of all clients, which decides on `output_max`."""
     spool_max: int = field(default=0, kw_only=True)
     """So many bytes are still taken from the socket meanwhile: some clients send all before they read."""
     spool: bytearray = field(factory=bytearray, init=False)
@@ -215,9 +218,10 @@ class Channel:
             return
         if self._trickle is not None and self._out:
             self._end_trickle()
-        self._is_full |= (
-            self.unsent > self.output_max
-        )  # the handler may have seen that, even if all leaves now
+        if self.unread is not None:
+            self.output_max = self.unread.limit
+        # The handler may have seen that, even if all leaves now.
+        self._is_full |= self.unsent > self.output_max
         try:
             self._send()
             if self._pending is None and self._watched is READING and not (self._closing or self._is_full):
@@ -230,6 +234,14 @@ class Channel:
         if self._closing and not self.unsent:
             self._leave()
         else:
+            self._watch()
+        if self.unread is not None and not self.is_closed:
+            self.unread.note(self, 0 if self._pending is None else self.unsent)
+
+    def limit_output(self, most: int) -> None:
+        """Change `output_max`."""
+        self.output_max = most
+        if not self.is_closed:
             self._watch()
 
     def _send(self) -> None:
@@ -314,6 +326,8 @@ class Channel:
         self._out.clear()
         self.spool.clear()
         self._pending = None
+        if self.unread is not None:
+            self.unread.note(self, 0)
         handler = self.handler
         # Breaks the reference cycle, so no garbage collection is needed.
         del self.handler, self.answers_first
