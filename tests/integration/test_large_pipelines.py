@@ -50,9 +50,9 @@ def test_replies_around_each_limit_all_come(processes: list[LocalNode], place: i
             assert read_pages(wire, QUEUE_MAX + 200) == [size] * (QUEUE_MAX + 200)
 
 
-def most_unread(node: LocalNode) -> int:
+def unread(node: LocalNode) -> list[int]:
     words = node.command("CLIENT", "LIST").split()
-    return max([int(word.removeprefix(b"omem=")) for word in words if word.startswith(b"omem=")])
+    return [int(word.removeprefix(b"omem=")) for word in words if word.startswith(b"omem=")]
 
 
 def growth_by_late_reader(processes: list[LocalNode], place: int, requests: bytes) -> int:
@@ -66,7 +66,7 @@ def growth_by_late_reader(processes: list[LocalNode], place: int, requests: byte
             stack.enter_context(watched.watching())
         wire = stack.enter_context(closing(connect(entry)))
         wire.sendall(requests)
-        wait_until(lambda: most_unread(entry) > CLIENT_OUTPUT // 2, "replies wait for the client")
+        wait_until(lambda: max(unread(entry)) > CLIENT_OUTPUT // 2, "replies wait for the client")
         bystander.wait_more()
         assert read_pages(wire, PAGES) == [MB] * PAGES
 
@@ -91,9 +91,30 @@ def test_client_that_reads_late_fills_no_process(
     assert growth_by_late_reader(processes, place, before + GET * PAGES) < 200 * MB
 
 
-@pytest.mark.parametrize("place", [PROXY, OTHER], ids=["proxy", "other"])
-@pytest.mark.thorough
-def test_scripts_that_return_large_values_fill_no_process(processes: list[LocalNode], place: int) -> None:
-    script = command(b"EVAL", b"return redis.call('GET', KEYS[1])", b"1", b"page")
+@pytest.mark.parametrize(
+    "place", [PROXY, pytest.param(OTHER, marks=pytest.mark.thorough)], ids=["proxy", "other"]
+)
+def test_scripts_whose_replies_become_large_fill_no_process(processes: list[LocalNode], place: int) -> None:
+    small, large = [
+        command(b"EVAL", b"return redis.call('GET', KEYS[1])", b"1", key) for key in (b"absent", b"page")
+    ]
 
-    assert growth_by_late_reader(processes, place, script * PAGES) < 200 * MB
+    assert growth_by_late_reader(processes, place, small * 300 + large * PAGES) < 200 * MB
+
+
+@pytest.mark.thorough
+@pytest.mark.parametrize("place", [PROXY, OTHER], ids=["proxy", "other"])
+def test_many_clients_that_read_late_leave_little_unread(processes: list[LocalNode], place: int) -> None:
+    entry, clients, pages = processes[place], 8, 80
+    assert entry.command("SET", "page", "x" * MB) == b"OK"
+
+    with ExitStack() as stack:
+        stack.enter_context((bystander := Bystander(entry)).watching())
+        wires = [stack.enter_context(closing(connect(entry))) for _ in range(clients)]
+        for wire in wires:
+            wire.sendall(GET * pages)
+        wait_until(lambda: sum(unread(entry)) > 2 * CLIENT_OUTPUT, "replies wait for the clients")
+        bystander.wait_more()
+        assert sum(unread(entry)) < 4 * CLIENT_OUTPUT
+        for wire in wires:
+            assert read_pages(wire, pages) == [MB] * pages

@@ -69,16 +69,6 @@ class Databases(NamedTuple):
 TO_LIST, TO_SORTED_SET, TO_STREAM, MESSAGE, OTHER_WRITE = 1, 2, 4, 8, 16
 """Kinds of writes and messages. They are combined as plain numbers, because every write needs them."""
 
-_WRITES_WITH_VALUES = frozenset(
-    {
-        *("getdel", "getex", "getset", "hgetdel", "hgetex", "spop", "zmpop", "zpopmax", "zpopmin"),
-        *("lmove", "lmpop", "lpop", "rpop", "rpoplpush", "xautoclaim", "xclaim", "xreadgroup"),
-        *("georadius", "georadiusbymember", "json.arrpop", "sort"),
-        *("\0gat", "\0gats", "\0mg!"),  # memcached's
-        *("\0as", "\0in", "\0near", "\0transaction", "\0try"),  # those that wrap scripts or other commands
-    }
-)
-
 Handler = Callable[[Keyspace, list[bytes]], bytes]
 """Runs a command: (keyspace, arguments with the name first) → encoded reply. May raise CommandError."""
 UsesOf = Callable[[list[bytes]], Uses]
@@ -208,8 +198,6 @@ class CommandSpec:
     is_quick: bool = field(init=False)
     """Whether it has one key, and its cost does not grow with the value. Redis does not flag SET and the like
     as fast, because their values may be long; but so may GET's."""
-    returns_values: bool = field(init=False)
-    """Whether its reply may have stored values, and so be far larger than its request."""
     covers_all_keys: bool = field(init=False)
     """Whether it asks the replicas of every range, and so waits for the earlier requests of its client."""
     publishes: bool = field(init=False)
@@ -233,7 +221,6 @@ class CommandSpec:
         self.may_slice = self.has_one_key or (self.blocking is not None and not self.write)
         is_fast = "fast" in self.flags or "string" in self.categories
         self.is_quick = self.has_one_key and is_fast and self.data_type is None  # that is loaded as a whole
-        self.returns_values = not self.write or self.script is not None or self.name in _WRITES_WITH_VALUES
         self.covers_all_keys = self.routing is Routing.KEYSPACE or self.uses_index
         self.publishes = self.announces == MESSAGE
         self.subscribes = {"pubsub", "noscript"} <= self.flags

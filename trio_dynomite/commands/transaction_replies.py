@@ -21,6 +21,7 @@ class Sharing(Protocol):
     """A keyspace whose commands can count together."""
 
     shared_repeats: Repeats | None
+    reply_max: int
 
 
 @define(eq=False)
@@ -33,6 +34,10 @@ class TransactionReplies:
     """Of the long replies since the last write, by their requests."""
     _spent: int = field(default=0, init=False)
     """The count before the running command, which may add to it by itself."""
+
+    def __attrs_post_init__(self) -> None:
+        if self.keyspace is not None:
+            self._repeats.reply_max = self.keyspace.reply_max
 
     def refusal(self, spec: CommandSpec, args: list[bytes]) -> bytes | None:
         """Return the reply for a command that must not run."""

@@ -13,9 +13,10 @@ from typing import TYPE_CHECKING
 from attrs import define, field
 
 from trio_dynomite.commands.long_replies import LongReply, Pieces
-from trio_dynomite.commands.repeats import TOO_LONG, UNCOUNTED
+from trio_dynomite.commands.repeats import ELEMENT_BYTES, TOO_LONG, UNCOUNTED
 from trio_dynomite.coordinator.counters import Counters
 from trio_dynomite.coordinator.requests.internal_commands import DROP, may_change
+from trio_dynomite.data.effect import bytes_of
 from trio_dynomite.errors import CommandError, UnreadableError
 from trio_dynomite.protocol import replies
 from trio_dynomite.storage.reads import NOT_READ
@@ -66,6 +67,8 @@ class Executor:
     """Whether a script has listed keys since this was cleared."""
     listed_in_turn: dict[ReplicaSet | None, list[ReplicaSet]] = field(factory=dict, init=False)
     """The replica sets of the scripts that have in this turn, with the others that they have listed."""
+    made: int = field(default=0, init=False)
+    """The bytes of all replies and effects so far. Its growth tells a caller what some requests have cost."""
     _is_nested: bool = field(default=False, init=False)
     _is_request: bool = field(default=True, init=False)
     """Whether a client has sent the running command, and not a script."""
@@ -116,7 +119,11 @@ class Executor:
                     keyspace.expire_if_due(key, keyspace.now_ms)
             if keyspace.store.may_forget and spec.write and replica_set is not None and not _only_calls(spec):
                 keyspace.evict_lost(spec.keys(args))
+            effects = keyspace.effects
+            effect_bytes = bytes_of(effects)
             reply = spec.handler(keyspace, args)  # type: ignore[misc]
+            if not self._is_nested:
+                self.made += len(reply) + bytes_of(effects) - effect_bytes
             return self.unless_too_long(spec, reply) if len(reply) > UNCOUNTED else reply
         except Exception as error:
             return self.failed(spec, error, args)
@@ -171,7 +178,9 @@ class Executor:
         try:
             return self.execute(spec, args, resp, replica_set)
         except LongReply as reply:
-            return reply.take()
+            pieces = reply.take()
+            self.made += pieces[0] * ELEMENT_BYTES
+            return pieces
         finally:
             self.keyspace.may_slice = False
 

@@ -80,6 +80,11 @@ def last_clock(effects: Flat) -> int:
     return int(effects[-3]) if type(effects) is list else effects.last_clock  # type: ignore[attr-defined]
 
 
+def bytes_of(effects: Flat | None) -> int:
+    """Return the bytes that some effects have copied. Python's list only refers to the values."""
+    return 0 if effects is None or type(effects) is list else effects.size  # type: ignore[attr-defined]
+
+
 def first_of(effects: Flat) -> Flat:
     """Return at least the kind, slot and key of the first effect."""
     return effects if type(effects) is list else effects.first_effect()  # type: ignore[attr-defined]

@@ -60,11 +60,13 @@ cdef class Division:
     cdef bytes failure  # the error of the cluster with which one of them has ended
     cdef int missing  # the number of parts that wait
     cdef bytes reads  # its requests as they came, if they are several and all only read; else None
-    cdef int unlimited  # the requests that count in its client's window
     cdef bint is_void  # its replies are dropped, and Python takes those requests
+    cdef object apart  # takes the replies of its parts since one has failed (`forwarding/apart.py`); else None
     cdef int find(self, PyObject* replica_set, int need) noexcept
     cdef int part(self, PyObject* replica_set, int need) except -2
     cdef int write(self, Client client, failure_of, list errors) except -1
+    cdef list requests(self)
+    cdef bint _writes(self, int part) noexcept
     cdef int _note_error(self, int part, const uint8_t* reply, size_t size) except -1
     cdef size_t _join(self, size_t at, Packed* data, Buffer* out, failure_of, list errors) except 0
 
@@ -117,7 +119,6 @@ cdef class Client:
     cdef bint has_fetched  # it has waited for the records of its first request
     cdef list resumed  # the core's
     cdef Division division
-    cdef int window  # for a division with a write (`protocol/window.py`)
     cdef readonly bint is_closed
     cdef int64_t asked_ns  # when its last requests were read, and the number of those without a reply
     cdef int asked

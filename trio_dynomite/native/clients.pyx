@@ -22,7 +22,6 @@ from trio_dynomite.native.table cimport Command, Commands
 
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.replies import is_failure
-from trio_dynomite.protocol.window import NARROW
 
 cdef tuple _LEVELS = tuple(Level)
 cdef bytes _NO_QUORUM = b"-TIMEOUT DC_QUORUM: not enough replicas answered in time\r\n"
@@ -133,10 +132,28 @@ cdef class Division:
 
     cdef int _note_error(self, int part, const uint8_t* reply, size_t size) except -1:
         """Keep an error if it is one of the cluster, in a part with writes."""
-        cdef int need = self.parts[part].need
-        if (need == AWAY or 0 < need < OF_READS) and is_failure(reply[:size]):
+        if self._writes(part) and is_failure(reply[:size]):
             self.failure = reply[:size]
         return 0
+
+    cdef bint _writes(self, int part) noexcept:
+        return self.parts[part].need == AWAY or 0 < self.parts[part].need < OF_READS
+
+    cdef list requests(self):
+        """Return its requests in their order, as `Divided` in `coordinator/forwarding/apart.py`."""
+        cdef bytes order = as_bytes(&self.order)
+        cdef list requests = []
+        cdef Py_ssize_t at = 0, parts_at, end
+        while at < len(order):
+            if order[at] == SPLIT:  # as in `_join`
+                parts_at = at + 6 + (order[at + 4] << 8 | order[at + 5])
+                end = parts_at + order[at + 3]
+                requests.append((order[at + 2] != 0, order[parts_at:end], order[at + 1:parts_at]))
+            else:
+                end = at + 1
+                requests.append((self._writes(order[at]), order[at:end], b""))
+            at = end
+        return requests
 
     cdef size_t _join(self, size_t at, Packed* data, Buffer* out, failure_of, list errors) except 0:
         """Write the reply to a request that was split into pieces. Return where the order goes on.
@@ -331,7 +348,7 @@ cdef class Client:
     def __init__(self, session, list resumed not None) -> None:
         """`resumed` is the core's list of clients with which Python has to go on."""
         self.session, self.resumed, self.fd = session, resumed, -1
-        self.until_ms, self.window = INFINITY, NARROW
+        self.until_ms = INFINITY
 
     def __dealloc__(self) -> None:
         release(&self.out)

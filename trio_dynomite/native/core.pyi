@@ -1,11 +1,12 @@
 """The class of `core.pyx` that Python code uses."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from types import ModuleType
 from typing import Any
 
 from msgspec import Raw
 
+from trio_dynomite.coordinator.forwarding.apart import Apart, Divided
 from trio_dynomite.native.clients import Bundle, Client, ReplicaSet
 from trio_dynomite.native.keyspace import Keyspace
 from trio_dynomite.native.packed import PackedList
@@ -56,6 +57,10 @@ class Core:
     def answer(self, bundle: Bundle, replies: PackedList | list[bytes] | bytes) -> None: ...
     def have(self, client: Client, part: int, replies: list[bytes]) -> None: ...
     def leave_to_python(self, client: Client) -> bool: ...
+    def hand_on(
+        self, client: Client, make_apart: Callable[[Client, list[Divided], int, float], Apart]
+    ) -> Apart | None: ...
+    def join(self, split: bytes, replies: Sequence[bytes]) -> bytes: ...
     def missing(self, requests: PackedList, read_level: int) -> list[bytes]: ...
     def place(self, requests: PackedList) -> tuple[Any, bool]: ...
     def run_group(

@@ -39,7 +39,6 @@ from trio_dynomite.commands.long_replies import LongReply
 from trio_dynomite.commands.spec import MESSAGE
 from trio_dynomite.data.containers import is_on_disk
 from trio_dynomite.errors import TooLargeError
-from trio_dynomite.protocol.window import next_window
 
 cdef enum:  # beside `clients.Wait`
     DECLINED = -4  # Python takes the request
@@ -53,7 +52,7 @@ cdef enum:
     WAITS_MAX = 4  # of one read's requests for their pushes
     AHEAD = 64  # requests whose records are fetched together
     PUSHED_BYTES = 1 << 16  # more unsent messages are left to Python, which limits them
-    GROUP_BYTES = 4 * LONG_BYTES  # with more replies, the reads of a group go on one by one, within their limits
+    GROUP_BYTES = 4 * LONG_BYTES  # when a group has made more, Python decides about its other requests
 
 cdef int _MESSAGE = MESSAGE
 cdef int64_t _AHEAD_NS = 10_000_000
@@ -225,8 +224,9 @@ cdef class Core:
         cdef const uint8_t* fetched = data + size  # the records of the requests up to here were asked for
         cdef list missing
         cdef const uint8_t* divided = data  # where the requests of the division begin
-        cdef int unlimited = 0  # those of them whose replies are not made yet, and may be large
-        cdef bint writes, has_write = False
+        cdef int unmade = 0  # those of them whose replies are not made yet
+        cdef bint has_write = False
+        cdef size_t effect_bytes = self.runner.effect_bytes
         if self.keyspace.table.source is not None:
             # A turn can wait for a disk, but not for a server, whose key may be locked again by now.
             fetched = data + <int>(client.has_fetched and self.runner.cache is None)
@@ -265,12 +265,8 @@ cdef class Core:
             may_block = replica_set is None and asked is not None and asked.find_keys != NULL
             if may_block and self.runner.cache is None:
                 replica_set = self.placer.place_pop(client, &request)
-            writes = is_transaction or (asked is not None and asked.writes)
             if client.division is None:
-                divided, unlimited, has_write = at, 0, False
-            elif unlimited >= client.window and (has_write or writes):
-                need = LATER
-                break
+                divided, unmade, has_write = at, 0, False
             if self.is_congested and replica_set is not None and self._waits_to_write(client, replica_set, &request):
                 break
             missing = None if replica_set is None or at < fetched else self._missing(&request, None)
@@ -324,9 +320,8 @@ cdef class Core:
                 break
             elif client.remember is not None and not asked.writes:
                 _remember(client, &request)
-            has_write |= writes
-            if need < 0 or need == SPLIT:
-                unlimited += not writes or is_transaction or <bint>asked.spec.returns_values
+            has_write |= is_transaction or asked.writes
+            unmade += need < 0 or need == SPLIT
             at = request.end
             if is_alone:
                 if asked.form == EXEC:
@@ -335,6 +330,9 @@ cdef class Core:
                     tallies.lap(client, lap, at - lap)
                 lap = at
                 self._keep_time(tallies.lap_ns)
+            if self.runner.effect_bytes - effect_bytes > <size_t>(at - data) + LONG_BYTES:
+                need = LATER
+                break
         is_script = client.division is not None and client.last is not None and client.last.runs_script
         client.scripts_size = at - data if is_script else 0
         if tallies.number:
@@ -345,9 +343,7 @@ cdef class Core:
             self.answered.append(client)
         if client.division is not None:
             client.division.kinds |= self.unanswered
-            if has_write:
-                client.division.unlimited = unlimited
-            elif unlimited > 1:
+            if unmade > 1 and not has_write:
                 client.division.reads = divided[:at - divided]
             if not client.division.missing:
                 self._complete(client)
@@ -861,10 +857,35 @@ cdef class Core:
     def leave_to_python(self, Client client not None) -> bool:
         """Drop the replies that a client waits for, and have Python run those requests when all parts have ended.
         Return False if they are not several reads."""
-        if client.division is None or client.division.reads is None:
+        if client.division is None or client.division.reads is None or client.division.apart is not None:
             return False
         client.division.is_void = True
         return True
+
+    def hand_on(self, Client client not None, make_apart):
+        """Return what takes the replies of a client's parts from now on; None if they are dropped. `make_apart` is
+        called once, as `Bundles._apart`."""
+        cdef Division division = client.division
+        if division.apart is None and not division.is_void:
+            client.hand_over()
+            client.asked = 0  # Python counts them
+            division.apart = make_apart(client, division.requests(), division.kinds, client.asked_ns * 1e-9)
+        return division.apart
+
+    def join(self, bytes split not None, replies) -> bytes:
+        """Return the reply to a request in pieces. `split` is as in `Division.requests`."""
+        cdef Division division = Division()
+        cdef PackedList pieces = PackedList()
+        cdef bytes order = split + bytes(len(replies))
+        cdef Buffer out = Buffer(NULL, 0, 0)
+        pieces.extend(replies)
+        cdef Packed data = Packed(pieces.buffer.data, pieces.buffer.data + pieces.buffer.size)
+        add(&division.order, <const char*>order, len(order))
+        try:
+            division._join(0, &data, &out, self.failure_of, [])
+            return as_bytes(&out)
+        finally:
+            release(&out)
 
     cdef int _one_less(self, Client client) except -1:
         cdef Division division = client.division
@@ -875,7 +896,13 @@ cdef class Core:
 
     cdef int _complete(self, Client client) except -1:
         """Write the replies of a client when all parts have them."""
-        if client.division.is_void and not client.is_closed:
+        if client.division.apart is not None:
+            for part, replies in enumerate(client.division.lists):
+                if replies:  # else the part has failed
+                    client.division.apart.have(part, replies)
+            if client.rest is not None:
+                self.resumed.append(client)
+        elif client.division.is_void and not client.is_closed:
             client.rest = client.division.reads + client.take_start() + (client.rest or b"")
             client.is_declined, client.has_fetched = True, False
             self.resumed.append(client)
@@ -883,8 +910,6 @@ cdef class Core:
             if not client.out.size:
                 self.answered.append(client)
             client.division.write(client, self.failure_of, self.tallies.errors)
-            if client.division.unlimited:
-                client.window = next_window(client.window, client.division.unlimited, client.out.size)
             if client.division.failure is not None and client.item_max is None:
                 client.hand_over()
                 client.session.connection.write_failed(client.division.kinds, client.division.failure)
@@ -921,17 +946,18 @@ cdef class Core:
         """Execute a peer's requests on this replica set, up to the first that Python must execute, and append their
         replies. `need` is the number of acknowledgements for a write; -1 if the group may only read.
 
-        Return whether it has stopped because of the size of replies."""
+        Return whether it has stopped because of the size of replies and effects."""
         cdef Packed data = Packed(requests.buffer.data, requests.buffer.data + requests.buffer.size)
         cdef Request request
         cdef Py_ssize_t first
         cdef size_t last = len(_DIGEST)
         cdef bint writes, has_digest = requests.buffer.size > last and _is_digest(data.end - last, data.end)
         cdef uint64_t digest = 0
+        cdef size_t effect_bytes = self.runner.effect_bytes
         self.enter()
         try:
             while replies.count < requests.count:
-                if replies.buffer.size > GROUP_BYTES:
+                if replies.buffer.size + self.runner.effect_bytes - effect_bytes > requests.buffer.size + GROUP_BYTES:
                     return True
                 if _is_digest(data.at, data.end):
                     replies.append(b":%d\r\n" % digest)

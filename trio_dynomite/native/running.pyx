@@ -128,6 +128,7 @@ cdef class Runner:
         cdef Command command = <Command>request.command
         if command.writes and replica_set.effects is None and not replica_set.is_alone:
             replica_set.effects = replica_set.owner.batch.effects
+        cdef size_t counted = self.effect_bytes, before = _bytes_of(replica_set.effects)
         if command.form == TRANSACTION:
             self._run_transaction(replica_set, request, out, resp)
         elif self.cache is not None:
@@ -136,6 +137,7 @@ cdef class Runner:
             _run_on_disk(self, replica_set, command, request, out, resp)
         elif not self.run_natively(replica_set.effects, command, request, out, resp):
             self.call(replica_set, command, request, out, resp)
+        self.effect_bytes = counted + max(_bytes_of(replica_set.effects), before) - before
         if command.writes and (request.last >= request.first + request.step or command.form == TRANSACTION):
             if replica_set.effects is not None:
                 replica_set.owner.batch.is_joint = True
@@ -334,6 +336,10 @@ cdef int _run_counted(
         runner.run(replica_set, request, out, resp)
     replies.note(spec, args, out.size - before)
     return 0
+
+
+cdef inline size_t _bytes_of(Effects effects) noexcept:
+    return 0 if effects is None else effects.buffer.size
 
 
 cdef inline bint _may_use_collection(Runner runner, Command command) noexcept:

@@ -76,6 +76,7 @@ class Ability(enum.IntEnum):
     SEARCH = 1 << 39  # the node indexes its records, and answers `AskIndex`
     EXCERPTS = 1 << 41  # its key locks know excerpts and groups, and it heeds `Block.only_looks`
     EVICTS = 1 << 42  # the node knows `internal_commands.EVICT`
+    POSTPONES = 1 << 43  # the node sends writes again that were returned (`requests/postponed.py`)
 
 
 class Condition(enum.IntEnum):

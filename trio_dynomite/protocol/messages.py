@@ -591,7 +591,7 @@ class GroupEntry(Fields):
     """How often requests of the lane came back without having run. After a refusal, the receiver also
     refuses all later requests of the lane until this number has grown.
 
-    Without a lane, 1 lets the receiver answer reads with TOO_MUCH instead of running them."""
+    Without a lane, 1 lets the receiver return reads instead of running them."""
     may_wait: bool
     """The request is held until it can run or go to the primary. Later requests of its lane wait, too."""
 
@@ -610,7 +610,7 @@ class AnswerEntry(Fields):
     clock: int
     """The clock of the group's last effect; 0 if it has none."""
     replies: Any
-    """None: nothing was executed."""
+    """None: nothing was executed. If they are fewer than the requests, the others are returned."""
 
 
 class Answers(Message):

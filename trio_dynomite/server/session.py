@@ -258,10 +258,13 @@ class Session:
             and run_as_one(self, self.connection, commands)
         ):
             return
-        while commands and (commands := self._run_each(commands, goes_together)):
-            rest = commands[self._run_together(commands) :]
+        executor = self.server.coordinator.executor
+        before = executor.made
+        while commands and (commands := self._run_each(commands, goes_together, before + TURN_BYTES)):
+            rest = commands[self._run_together(commands, before + TURN_BYTES) :]
             # What may not go together now goes one by one.
             goes_together, commands = len(rest) < len(commands), rest
+        self.connection.count_run(executor.made - before)
 
     def for_transaction(self, commands: list[list[bytes]]) -> list[Request]:
         """As in `pipelines.Client`."""
@@ -293,8 +296,8 @@ class Session:
         self.state.last_command = requests[-1][0].name
         return intercept(self.connection, partial(transaction.run, self, requests, []), then)
 
-    def _run_each(self, commands: list[list[bytes]], goes_together: bool) -> list[list[bytes]]:
-        """Run commands; those from the first on that might go to another node together, if that is wanted."""
+    def _run_each(self, commands: list[list[bytes]], goes_together: bool, made_max: int) -> list[list[bytes]]:
+        """Run commands until `Executor.made` exceeds `made_max`. Return those that should go together."""
         server, connection, state = self.server, self.connection, self.state
         out: list[bytes] = []
         queue, joints, unanswered = connection.queue, connection.lanes.joints, connection.unanswered
@@ -303,7 +306,7 @@ class Session:
         is_special, least = self._is_special, b"" if state.database else MARK  # lower keys keep their name
         counts: dict[str, int] = {}
         last: CommandSpec | None = None
-        since, size_out, number, waiting_bytes = 0, 0, 0, coordinator.load.waiting_bytes
+        since, size_out, number, executor = 0, 0, 0, coordinator.executor
         rest: list[list[bytes]] = []
         for number, args in enumerate(commands):
             spec = spec_of(args[0])
@@ -337,19 +340,16 @@ class Session:
                 if last is not None and last.write:
                     unanswered.add(last.write_kind, replica_set)
                     self._follow_write(last.write_kind, None)
-                if connection.must_stop(waiting_bytes):
-                    connection.put_off(len(commands) - number - 1)
-                    break
-                continue
-            if queue:
+            elif queue:
                 queue.append(Place(connection, reply))
             else:
                 out.append(reply)
-            if len(reply) > _SHORT:
+            if reply is not None and len(reply) > _SHORT:
                 self._note_long_reply(reply, last)
-                if (size_out := size_out + len(reply)) > TURN_BYTES:
-                    connection.put_off(len(commands) - number - 1)
-                    break
+                size_out += len(reply)
+            if size_out > TURN_BYTES or executor.made > made_max or (reply is None and connection.must_stop):
+                connection.put_off(len(commands) - number - 1)
+                break
             if connection.is_closing:
                 break
         self._count_run(counts, last, number - since + (not rest), started, timed_s, commands[number])
@@ -373,7 +373,7 @@ class Session:
         """Count an immediate reply, and look for an error of the cluster. `quick`: its command, if quick."""
         connection = self.connection
         if connection.queue:
-            connection.postponed.hold(reply)
+            connection.postponed.hold(connection.queue[-1], len(reply))
         if reply[0] != _ERROR:
             return
         self.server.statistics.tallies.answered(reply)
@@ -425,17 +425,17 @@ class Session:
         if counts:
             tallies.ran_together(counts, seconds - tallies.timed_s + timed_s)
 
-    def _run_together(self, commands: list[list[bytes]]) -> int:
+    def _run_together(self, commands: list[list[bytes]], made_max: int) -> int:
         """Run or send the first few commands in groups; how many."""
         connection = self.connection
         started = perf_counter()
-        specs = divide(self.server.coordinator.forwarder, connection, commands)
+        specs = divide(self.server.coordinator.forwarder, connection, commands, made_max)
         if specs:
             self.state.last_command = specs[-1].name
             counts = Counter([spec.name for spec in specs])
             connection.queue[-1].requests, connection.queue[-1].specs = len(specs), specs
             self.server.statistics.tallies.ran_together(counts, perf_counter() - started)
-        if specs and connection.must_pause:
+        if specs and (self.server.coordinator.executor.made > made_max or connection.must_pause):
             connection.put_off(len(commands) - len(specs))
             return len(commands)
         return len(specs)

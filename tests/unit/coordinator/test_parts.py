@@ -21,9 +21,12 @@ class Answer:
     replies: list[bytes] = field(factory=list)
     lanes: None = None
     request_id: None = None
-    acceptor: Any = field(factory=lambda: SimpleNamespace(writing=set()))
+    acceptor: Any = field(factory=lambda: SimpleNamespace(writing=set(), unsent=0, unanswered=0))
 
     def made(self, before: int) -> None:
+        pass
+
+    def weigh(self, size: int) -> None:
         pass
 
     def have(self, at: int, replies: Replies) -> None:

@@ -1,46 +1,56 @@
-"""How many requests of a client may be under way whose replies can be large."""
+"""Which postponed reads of a client are sent again."""
 
 import pytest
+from attrs import define
 
 from trio_dynomite.coordinator.requests.postponed import HELD_BYTES, Postponed
-from trio_dynomite.protocol.window import NARROW, WIDE
 
 
-def room_of(postponed: Postponed, reply: bytes) -> int:
-    """Fill the window, answer each request with `reply`, and return their number."""
-    count = 0
-    while not postponed.is_full:
-        postponed.note_unlimited()
-        count += 1
-    postponed.release(reply * count, are_all=True)
-    return count
+@define(eq=False)
+class Read:
+    order: int
+    replica_set: str
+    waiter: str
+    sent: list
+
+    def start_again(self, *, is_wanted):
+        self.sent.append(self.waiter)
 
 
-def test_window_widens_as_far_as_its_replies_have_room() -> None:
-    postponed, short, long, huge = Postponed(lambda: None), bytes(4000), bytes(1 << 19), bytes(5 << 20)
+def with_reads(held: int) -> tuple[Postponed, list]:
+    postponed, sent = Postponed(lambda: None), []
+    postponed.hold("last", held)
+    for order, name in [(2, "b1"), (0, "a1"), (1, "a2")]:
+        postponed.add(Read(order, name[0], name, sent))
+    return postponed, sent
 
-    rooms = [room_of(postponed, reply) for reply in (short, short, long, huge, short, short, short)]
 
-    assert rooms == [NARROW, 32, WIDE, 8, 1, 8, WIDE]
+def test_reads_go_in_their_order() -> None:
+    postponed, sent = with_reads(HELD_BYTES)
 
+    postponed.submit((), are_wanted=True)
 
-def test_few_short_replies_widen_it_little() -> None:
-    postponed = Postponed(lambda: None)
-    postponed.note_unlimited()
-    postponed.release(b"+OK\r\n", are_all=True)
-
-    assert room_of(postponed, b"") == 8
+    assert sent == ["a1", "a2", "b1"]
+    assert not postponed.is_full
 
 
 @pytest.mark.parametrize(
-    ("held", "waits_for_write", "expected"), [(0, True, [0, 1, 2]), (1, False, [0]), (1, True, [])]
+    ("behind", "expected"), [("a2 b1", ["a1"]), ("a1 a2", ["b1"]), ("a1 a2 b1", []), ("a1 b1", [])]
 )
-def test_held_replies_hold_back_all_reads_that_they_do_not_wait_for(held, waits_for_write, expected) -> None:
-    postponed, sent = Postponed(lambda: None), []
-    postponed.hold(bytes(HELD_BYTES + held))
-    for order in (2, 0, 1):
-        postponed.add(order, None, lambda order=order: sent.append(order))
+def test_held_replies_hold_back_all_reads_that_they_do_not_wait_for(behind, expected) -> None:
+    postponed, sent = with_reads(HELD_BYTES + 1)
 
-    postponed.submit(waits_for_write=waits_for_write)
+    postponed.submit(behind.split(), are_wanted=True)
 
     assert sent == expected
+
+
+def test_bytes_count_until_their_place_has_left() -> None:
+    postponed = Postponed(lambda: None)
+    for place in ("first", "second", "second"):
+        postponed.hold(place, HELD_BYTES)
+
+    postponed.release("first")
+    assert postponed.is_full
+    postponed.release("second")
+    assert not postponed.is_full

@@ -4,7 +4,7 @@ from attrs import define, field
 
 from trio_dynomite.cluster.replica_state import Fitness, RangeState, ReplicaState, fitness_of
 from trio_dynomite.model import NodeState
-from trio_dynomite.protocol.frames import BASELINE, Condition
+from trio_dynomite.protocol.frames import BASELINE, Ability, Condition
 from trio_dynomite.protocol.messages import Report
 from trio_dynomite.topology.ring import Ring
 from trio_dynomite.topology.spans import Spans, union
@@ -29,7 +29,7 @@ class OwnState:
     """Grows when a primary changes on which a peer may rely. 0 is never used."""
     primaries: list[str] = field(factory=list)
     """The name of each replica set's primary, as this node sees it."""
-    flags: int = BASELINE | Condition.ONLY_QUORUMS
+    flags: int = BASELINE | Ability.POSTPONES | Condition.ONLY_QUORUMS
     """The bits that this node reports, beside those that follow from other fields."""
 
     @property

@@ -2,9 +2,8 @@
 
 If another node serves them, they go there as one group. Reads at a quorum level compare one digest for each
 client. The core gives each client its replies. If a bundle comes back undone, or its connection ends, each
-client's requests go on like any others. If its replies are too large, Python takes each client's reads anew,
-and lets them wait for room (`requests/postponed.py`). The core also runs the groups that peers send. See
-`native/core.pyx`.
+client's requests go on like any others (`apart.py`). If a client has only reads, and their replies are too
+large, Python takes them anew. The core also runs the groups that peers send. See `native/core.pyx`.
 
 A client's next write waits for its quorum reads, since they may run again. The primary of a cluster with one
 datacenter avoids this wait while all replicas are up and in sync: such a read is confirmed with the writes
@@ -20,11 +19,12 @@ from attrs import define
 from msgspec import Struct
 
 from trio_dynomite.cluster.links.link import AHEAD, NO_LANE, RequestOptions
-from trio_dynomite.coordinator.forwarding.compared import Compared, Portion
-from trio_dynomite.coordinator.forwarding.group import REFUSED, TOO_LARGE, Failure, Group
+from trio_dynomite.coordinator.forwarding.apart import Apart, Divided
+from trio_dynomite.coordinator.forwarding.compared import Compared
+from trio_dynomite.coordinator.forwarding.group import REFUSED, Failure, Group, Returned
 from trio_dynomite.coordinator.forwarding.joint_reads import JointReads
 from trio_dynomite.coordinator.forwarding.parts import Replies, Whole, spec_of
-from trio_dynomite.coordinator.requests.internal_commands import PROBE, TOO_MUCH
+from trio_dynomite.coordinator.requests.internal_commands import PROBE
 from trio_dynomite.coordinator.requests.request import Request
 from trio_dynomite.coordinator.requests.request_id import RequestId
 from trio_dynomite.model import Level
@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.forwarding.forward import Forwarder
     from trio_dynomite.coordinator.replication.quorum import Quorums
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
-    from trio_dynomite.native.clients import Bundle
+    from trio_dynomite.native.clients import Bundle, Client
     from trio_dynomite.native.core import Core
     from trio_dynomite.native.packed import PackedList
 
@@ -107,26 +107,31 @@ class Bundles:
     def _take_apart(self, bundle: Bundle, failure: Failure, deadline_s: float) -> None:
         first = 0
         for client, part, requests in bundle.each():
-            if failure is TOO_LARGE and self.core.leave_to_python(client):
-                self.core.have(client, part, [])
-                continue
-            caller = client.session.connection
-            lanes = caller.lanes
-            lane, order = lanes.of(bundle.replica_set), lanes.count + 1
-            lanes.count += len(requests)
             its_own, first = failure.part(first, len(requests)), first + len(requests)
-            apart = self.forwarder.take_apart(
-                caller,
-                lane,
-                requests,
-                its_own,
-                order=order,
-                deadline_s=deadline_s,
-                whole=Portion(self.core, client),
-                at=part,
-            )
-            lane.go_on()
-            apart.ready()
+            if isinstance(failure, Returned):
+                self.core.leave_to_python(client)
+            if (apart := self.core.hand_on(client, self._apart)) is not None:
+                caller = client.session.connection
+                lanes = caller.lanes
+                lane, order = lanes.of(bundle.replica_set), lanes.count + 1
+                lanes.count += len(requests)
+                waiters = apart.waiters.pop(part)
+                self.forwarder.take_apart(
+                    caller, lane, requests, its_own, waiters, order=order, deadline_s=deadline_s
+                )
+                lane.go_on()
+            self.core.have(client, part, [])
+
+    def _apart(self, client: Client, requests: list[Divided], kinds: int, asked_s: float) -> Apart:
+        """Give each request that a client waits for a place in its queue."""
+        apart, writes = Apart(), [writes for writes, _, _ in requests]
+        places = client.session.connection.take_from_core(writes, kinds, asked_s)
+        for place, (_, parts, split) in zip(places, requests, strict=True):
+            if split:
+                apart.add_split(place, parts, partial(self.core.join, split))
+            else:
+                apart.add(place, parts[0])
+        return apart
 
     def confirm(
         self,
@@ -168,7 +173,7 @@ class Bundles:
     ) -> bool:
         """Answer a peer's group of reads. False: they must come one by one.
 
-        `may_return`: it gets TOO_MUCH if that is because of their size."""
+        `may_return`: they are returned if that is because of their size."""
         assert replica_set.native is not None
         level = options[0]
         is_leased = level is _QUORUM and self.quorums.leased.may_answer(replica_set)
@@ -185,7 +190,7 @@ class Bundles:
                 group.have(0, replies)
                 return True
         if may_return and is_too_large:
-            group.have(0, [TOO_MUCH])
+            group.have(0, [])
             return True
         return False
 

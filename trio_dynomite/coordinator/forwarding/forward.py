@@ -4,7 +4,7 @@ A write goes to the key's primary, a read to the nearest replica that may answer
 back undone, it is tried elsewhere until its deadline (`group.py`).
 """
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Sequence
 from functools import partial
 from math import inf
 from typing import TYPE_CHECKING
@@ -19,15 +19,15 @@ from trio_dynomite.cluster.replication.batch import is_undone, nothing_done
 from trio_dynomite.commands.spec import CommandSpec, Routing
 from trio_dynomite.coordinator.forwarding.group import (
     REFUSED,
-    TOO_LARGE,
     Failure,
     Group,
     NotRun,
+    Returned,
     Unknown,
     final_reply,
     takes_request_ids,
 )
-from trio_dynomite.coordinator.forwarding.parts import Member, Part, Whole, spec_of, undone
+from trio_dynomite.coordinator.forwarding.parts import spec_of, undone
 from trio_dynomite.coordinator.forwarding.unserved import may_wait, refusal, why_unserved
 from trio_dynomite.coordinator.requests import primary_reads
 from trio_dynomite.coordinator.requests.internal_commands import for_primary, may_change, only_reads
@@ -82,6 +82,8 @@ class Forward(Request):
     _stays: bool = field(default=False, init=False)
     _late_s: float = field(default=0.0, init=False)
     """Its first deadline, once that has passed."""
+    _is_renewed: bool = field(default=False, init=False)
+    """Whether it has got another deadline. It still hears of the earlier ones."""
 
     def end(self) -> None:
         """Stop waiting, and let the next request go."""
@@ -191,7 +193,11 @@ class Forward(Request):
     def _run(self, lanes: Lanes) -> bool:
         """Submit it again: it can run here, or its keys have another replica set."""
         self.lanes, self._stays = lanes, False
-        run_late(self.forwarder.router.keyspace.clock, self, self._submit)
+        router, lane, waiter = self.forwarder.router, self.lane, self.waiter
+        assert lane is not None
+        made = router.executor.made
+        run_late(router.keyspace.clock, self, self._submit)
+        lane.count_run(waiter, router.executor.made - made)
         # This call may be within one for the lane of a previous ring, where the request must not stay, too.
         stays, self._stays = self._stays, False
         if stays and self.lane is not None:
@@ -249,12 +255,9 @@ class Forward(Request):
         if self.is_ordered:
             lane.is_held = lane.is_held or peer in self.tried
             place = forwarder.enter(lane, peer)
-        if self.spec.returns_values and (postponed := lane.client.postponed) is not None:
-            if self.is_ordered:
-                postponed.note_unlimited()
-            else:
-                place = AHEAD if postponed.note_sent() else NO_LANE
-                replied = failed = partial(self._read_ended, postponed)
+        elif (postponed := lane.client.postponed) is not None:
+            place = AHEAD if postponed.note_sent() else NO_LANE
+            replied = failed = partial(self._read_ended, postponed)
         self.tried.append(peer)
         self._group = group = Group(forwarder.groups, self.replica_set, peer, replied, failed)
         options = options_of(self)
@@ -272,24 +275,32 @@ class Forward(Request):
 
     def _read_ended(self, postponed: Postponed, outcome: list[bytes] | Failure) -> None:
         """Take the outcome of a read that may be postponed."""
-        if self.is_waiting and (outcome is TOO_LARGE or postponed.has_earlier(self.order, self.replica_set)):
+        if self.is_waiting and (isinstance(outcome, Returned) or postponed.has_earlier(self)):
             self._group = None
             self.end()
-            postponed.add(self.order, self.replica_set, partial(self._start_again, postponed))
+            postponed.add(self)
         elif isinstance(outcome, Failure):
             self._failed(outcome)
         else:
             self._replied(outcome)
         postponed.came_back()
 
-    def _start_again(self, postponed: Postponed) -> None:
+    def start_again(self, *, is_wanted: bool) -> None:
         """Submit a postponed read as a new request, which has its own deadline."""
         assert self.lane is not None
         waiter, self.waiter = self.waiter, NOBODY  # its first deadline keeps this object for a while
         again = Request(self.spec, self.args, *options_of(self), self.lane.client, waiter, order=self.order)
-        reply = NULL[self.resp] if postponed.is_abandoned else self._submit_for(again)
+        reply = self._submit_for(again) if is_wanted else NULL[self.resp]
         if reply is not None:
             waiter.done(reply)
+
+    def begin_anew(self) -> None:
+        """As in `Waiting`."""
+        deadlines, turn = self.forwarder.deadlines, self.forwarder.turn
+        self.tried.clear()
+        self._refused_by = None
+        self._late_s, self._is_renewed = 0.0, True
+        self.deadline_s = deadlines.watch(self, turn.mono_s, deadlines.within(self.until_ms, turn))
 
     def _replied(self, replies: list[bytes]) -> None:
         self._group = None
@@ -305,14 +316,18 @@ class Forward(Request):
             self.done(reply)
         elif self.is_waiting and self.lane is not None:
             self.is_repeated |= bool(failure.replies)
+            if isinstance(failure, Returned):
+                self.lane.postpone()
             self.lane.came_back(self)
 
     def expire(self) -> None:
         """Answer with an error: the deadline has passed."""
-        if self._late_s and self.forwarder.turn.mono_s + _ROUNDING_S < self.deadline_s:
-            return  # it was renewed before
+        if self._is_renewed and self.forwarder.turn.mono_s + _ROUNDING_S < self.deadline_s:
+            return
         if self._group is not None:
             self._group.expire()
+        elif self.lane is not None and self.order > self.lane.released:
+            return  # it is postponed
         elif self.is_waiting and self._goes_back_late:  # when its turn comes
             self.forwarder.deadlines.extend(self, self.forwarder.turn.mono_s)
         elif self.is_waiting and not self._renews():
@@ -341,6 +356,7 @@ class Forward(Request):
             later_s = turn.mono_s + deadlines.patience_s + (turn.mono_s - self._late_s)
             later_s = deadlines.within(self.until_ms, turn, later_s)
             self.deadline_s = deadlines.watch(self, turn.mono_s, later_s)
+            self._is_renewed = True
         return turn.mono_s + _ROUNDING_S < self.deadline_s
 
     @property
@@ -503,43 +519,35 @@ class Forwarder:
         self,
         client: Caller,
         lane: Lane,
-        requests: Iterable[list[bytes]],
+        requests: Sequence[list[bytes]],
         failure: Failure,
+        waiters: Sequence[Waiter],
         *,
         order: int,
         deadline_s: float,
-        whole: Whole,
-        at: int,
-    ) -> Part:
-        """Queue one by one those requests of a failed group that may be sent again; `order` is the first's.
+    ) -> None:
+        """Queue one by one those requests of a failed group that may be sent again, and answer the others.
 
-        Part `at` of `whole` gets all replies, after the caller has let the lane go on and called `ready`."""
-        apart = Part(whole, at)
+        `order` is the first one's. The caller lets the lane go on."""
         options = (*options_of(client), lane.client)
-        for number, args in enumerate(requests):
+        for number, (args, waiter) in enumerate(zip(requests, waiters, strict=True)):
             spec = spec_of(args)
             reply = _final_reply(failure, spec, args, is_last=order + number == lane.client.count)
             if failure.replies and failure.replies[number] != UNDONE:
                 reply = failure.replies[number]
                 if _has_run(reply):
                     lane.note_run(order + number)
-            apart.replies.append(reply or b"")
-            if reply is None:
-                apart.missing += 1
-                request = Forward(
-                    spec,
-                    args,
-                    *options,
-                    Member(apart, number, args),
-                    replica_set=lane.replica_set,
-                    forwarder=self,
-                )
-                request.deadline_s, request.order, request.lane = deadline_s, order + number, lane
-                request.is_repeated = bool(failure.replies)
-                request.until_ms = lane.client.until_ms if spec.write else inf
-                request.begin(self.load, self.deadlines, self.turn.mono_s)
-                lane.put(request)
-        return apart
+            if reply is not None:
+                waiter.done(reply)
+                continue
+            request = Forward(spec, args, *options, waiter, replica_set=lane.replica_set, forwarder=self)
+            request.deadline_s, request.order, request.lane = deadline_s, order + number, lane
+            request.is_repeated = bool(failure.replies)
+            request.until_ms = lane.client.until_ms if spec.write else inf
+            request.begin(self.load, self.deadlines, self.turn.mono_s)
+            lane.put(request)
+        if isinstance(failure, Returned) and lane.waiting:
+            lane.postpone()
 
 
 def _has_run(reply: bytes) -> bool:

@@ -2,7 +2,7 @@
 three ways.
 
 * With replies, which count when this node's copy has the group's writes.
-* `NotRun`: the requests may be sent again.
+* `NotRun`: the requests may be sent again, or those of them that have no reply.
 * `Unknown`: reads may be sent again. A write is never repeated, and gets UNKNOWN. The link reports a lost
   connection only when the write cannot run any more.
 
@@ -19,10 +19,9 @@ from attrs import define, evolve, field
 from msgspec import Struct
 
 from trio_dynomite.cluster.identity import Identity
-from trio_dynomite.cluster.links.link import AHEAD, LOST, NO_LANE, LanePlace, RequestOptions
+from trio_dynomite.cluster.links.link import LOST, NO_LANE, LanePlace, RequestOptions
 from trio_dynomite.cluster.links.packed import joined
 from trio_dynomite.cluster.replication.batch import is_undone, is_unknown, nothing_done
-from trio_dynomite.coordinator.requests.internal_commands import TOO_MUCH
 from trio_dynomite.coordinator.requests.request_id import UNDONE
 from trio_dynomite.coordinator.routing.joint_quorum import JointQuorum
 from trio_dynomite.model import Level
@@ -59,12 +58,15 @@ class NotRun(Failure):
     """They have not run, and will not."""
 
 
+class Returned(NotRun):
+    """Their node has too many replies to send (`requests/postponed.py`)."""
+
+
 class Unknown(Failure):
     """They may have run."""
 
 
 REFUSED = NotRun("the node could not serve it")
-TOO_LARGE = NotRun("the node had too many replies to send")
 _REQUEST_IDS, _QUORUM = int(Ability.REQUEST_IDS), Level.DC_QUORUM
 _NO_ANSWER = error("TIMEOUT no replica answered in time")
 
@@ -103,7 +105,8 @@ class Group(Struct, eq=False):
     """With `size`, its share of the load; 0 if its request is counted already."""
     is_over: bool = False
     writes: bool = True
-    is_ahead: bool = False
+    asked: int = 0
+    """The number of its requests, if the peer may return the last ones. It then sends fewer replies."""
     late_s: float = inf
     """From then on, errors among its replies may be due to their deadline."""
     request_id: int = 0
@@ -123,14 +126,22 @@ class Group(Struct, eq=False):
             self.settle([b""] * len(self.requests))
         elif answer is LOST:
             self.end(Unknown(f"the connection to {self.peer.name} ended"))
-        elif self.is_ahead and answer[0] == TOO_MUCH:
-            self.end(TOO_LARGE)
+        elif self.asked and len(answer) < self.asked:
+            self._returned(answer, clock)
         elif self.request_id and has_open_replies(joined(answer)):
             self.settle([b"" if is_unknown(reply) else reply for reply in answer], clock)
         elif (now_s := self.sender.turn.mono_s) > self.late_s and self.sender.deadlines.was_paused(now_s):
             self._repeat_late(answer, clock)
         else:
             self.replied(answer, clock)
+
+    def _returned(self, answer: Sequence[bytes], clock: int) -> None:
+        replies = [*answer, *[UNDONE] * (self.asked - len(answer))]
+        if self.request_id and any(map(is_unknown, answer)):
+            self.settle([b"" if is_unknown(reply) else reply for reply in replies], clock)
+        else:
+            failure = Returned("the node had too many replies to send", replies=replies if answer else ())
+            self.replied(failure, clock)
 
     def _repeat_late(self, answer: Sequence[bytes], clock: int) -> None:
         """Have the requests sent again whose time long work has taken. The peer cannot return only some.
@@ -160,25 +171,22 @@ class Group(Struct, eq=False):
         if not (self.is_over or self.sender.deadlines.extend(self, self.sender.turn.mono_s)):
             self.end(Unknown(f"{self.peer.name} did not answer in time", is_late=True))
 
-    def replied(self, replies: Any, clock: int) -> None:
-        """Pass on the replies when this node's copy has the effects up to `clock`; 0: there are none."""
+    def replied(self, outcome: Any, clock: int) -> None:
+        """Pass on the outcome when this node's copy has the effects up to `clock`; 0: there are none."""
         sender, replica_set = self.sender, self.replica_set
         if clock and not self.is_over:
             if replica_set.is_replica:
-                source, go_on = (self.peer.node.id, replica_set.number), partial(self._end, replies)
+                source, go_on = (self.peer.node.id, replica_set.number), partial(self.end, outcome)
                 sender.read_your_writes.when_here(source, clock, sender.turn.mono_s, go_on)
                 return
             sender.read_your_writes.read_at_primary(replica_set, sender.turn.mono_s)
-        self._end(replies)
+        self.end(outcome)
 
-    def end(self, failure: Failure) -> None:
-        """Pass on a failure."""
-        self._end(failure, has_failed=True)
-
-    def _end(self, outcome: Any, *, has_failed: bool = False) -> None:
+    def end(self, outcome: Any) -> None:
+        """Pass on the replies, or a failure."""
         if self.is_over:
             return
-        sender, tell = self.sender, self.on_failure if has_failed else self.on_replies
+        sender, tell = self.sender, self.on_failure if isinstance(outcome, Failure) else self.on_replies
         self.is_over, self.requests = True, ()
         del self.on_replies, self.on_failure  # its deadline may keep this object for a while
         if self.count:
@@ -230,7 +238,7 @@ class GroupSender:
             self._give_request_id(group, options[1], [args])
         if not writes:  # a single write comes back by itself, and keeps its place in its lane
             group.writes, group.late_s = False, (self.turn.mono_s + until_s) / 2
-            group.is_ahead = place is AHEAD
+        group.asked = 1
         peer.link.serve(
             options, [args], place, group.answered, until_s, writes=writes, request_id=group.request_id
         )
@@ -261,7 +269,8 @@ class GroupSender:
             self._give_request_id(group, options[1], requests)
             if group.request_id and options[1] is _QUORUM and place is NO_LANE and group.replica_set.serves:
                 self.answerable[group.request_id] = group
-        group.writes, group.is_ahead, group.late_s = writes, place is AHEAD, (now_s + until_s) / 2
+        group.writes, group.late_s = writes, (now_s + until_s) / 2
+        group.asked = len(requests)
         link.serve(
             options, requests, place, group.answered, until_s, writes=writes, request_id=group.request_id
         )

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 from attrs import define, field
 
 from trio_dynomite.coordinator.forwarding.compared import Compared
-from trio_dynomite.coordinator.forwarding.group import TOO_LARGE, Failure, final_reply
+from trio_dynomite.coordinator.forwarding.group import Failure, Returned, final_reply
 from trio_dynomite.coordinator.requests.double_read import DoubleRead
 from trio_dynomite.coordinator.requests.internal_commands import DIGEST
 from trio_dynomite.model import Level
@@ -108,7 +108,7 @@ class JointReads:
 
     def _failed(self, bundle: Bundle, failure: Failure) -> None:
         if (error := final_reply(failure, is_write=False)) is None:
-            self._give_up(bundle, is_too_large=failure is TOO_LARGE)
+            self._give_up(bundle, is_too_large=isinstance(failure, Returned))
         else:
             self.fail(bundle, error)
 

@@ -5,13 +5,14 @@ and one answer. If a group comes back undone, or its connection ends, each of it
 """
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING, Any, Protocol
 
 from attrs import define, field
 
 from trio_dynomite.cluster.replication.batch import Waiter
 from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.commands.table import QUICK
+from trio_dynomite.coordinator.forwarding.apart import Apart
 from trio_dynomite.coordinator.forwarding.group import Failure, Group, NotRun
 from trio_dynomite.coordinator.forwarding.parts import Here, Replies
 from trio_dynomite.coordinator.requests.request import Caller, options_of
@@ -40,6 +41,9 @@ class Client(Caller, Protocol):
     def with_name(self, spec: CommandSpec, args: list[bytes]) -> list[bytes]:
         """Return the arguments with the key's name in the client's database."""
 
+    def divide(self, place: Any, writes: Sequence[bool]) -> Sequence[Waiter]:
+        """Replace the place of several replies by one for each. `writes` says which requests write."""
+
 
 def merged(order: bytes | bytearray, parts: list[Replies]) -> bytes:
     """Return the replies in order. Each byte of `order` is the part that has the next one."""
@@ -54,11 +58,13 @@ class Pipeline:
     forwarder: Forwarder
     client: Client
     waiter: Waiter
+    specs: list[CommandSpec]
     order: bytearray = field(factory=bytearray)
     """The part of each reply."""
     replies: list[Replies] = field(factory=list)
     missing: int = 1
     """Parts without replies, plus one until all requests were looked at."""
+    _apart: Apart | None = None
 
     def part(self) -> int:
         """Add a part and return its number."""
@@ -68,8 +74,24 @@ class Pipeline:
 
     def have(self, at: int, replies: Replies) -> None:
         """Take the replies of a part."""
-        self.replies[at] = replies
-        self.ready()
+        if self._apart is None:
+            self.replies[at] = replies
+            self.ready()
+        else:
+            self._apart.have(at, replies)
+
+    def waiters_of(self, at: int) -> list[Waiter]:
+        """Return who gets each reply of a part that has failed."""
+        if self._apart is None:
+            self._apart = Apart()
+            places = self.client.divide(self.waiter, [spec.write for spec in self.specs])
+            for place, part in zip(places, self.order, strict=True):
+                self._apart.add(place, part)
+            ended, self.replies = self.replies, []
+            for part, replies in enumerate(ended):
+                if replies:
+                    self._apart.have(part, replies)
+        return self._apart.waiters.pop(at)
 
     def ready(self) -> None:
         """Count down; answer the client if nothing is missing."""
@@ -110,22 +132,22 @@ class Away:
 
     def _failed(self, failure: Failure) -> None:
         pipeline = self.pipeline
-        apart = pipeline.forwarder.take_apart(
+        pipeline.forwarder.take_apart(
             pipeline.client,
             self.lane,
             self.requests,
             failure,
+            pipeline.waiters_of(self.at),
             order=self.order,
             deadline_s=self.deadline_s,
-            whole=pipeline,
-            at=self.at,
         )
         self.lane.left(self, is_undone=isinstance(failure, NotRun))
-        apart.ready()
 
 
-def divide(forwarder: Forwarder, client: Client, commands: Sequence[list[bytes]]) -> Sequence[CommandSpec]:
-    """Run or forward a client's next requests together, as many as possible.
+def divide(
+    forwarder: Forwarder, client: Client, commands: Sequence[list[bytes]], made_max: int
+) -> Sequence[CommandSpec]:
+    """Run or forward a client's next requests together, until `Executor.made` exceeds `made_max`.
 
     Return their specs; none if the first request must go by itself."""
     lanes, unanswered, locate = client.lanes, client.unanswered, forwarder.router.table.locate
@@ -157,7 +179,7 @@ def divide(forwarder: Forwarder, client: Client, commands: Sequence[list[bytes]]
             if len(parts) == PARTS_MAX:
                 break
             if pipeline is None:
-                pipeline = Pipeline(forwarder, client, client.wait())
+                pipeline = Pipeline(forwarder, client, client.wait(), done)
             at = pipeline.part()
             if goes_away:
                 part = Away(pipeline, at, replica_set, lanes.of(replica_set), lanes.count + len(done) + 1)
@@ -177,7 +199,7 @@ def divide(forwarder: Forwarder, client: Client, commands: Sequence[list[bytes]]
             unanswered.add(spec.write_kind, replica_set)
         pipeline.order.append(part.at)
         done.append(spec)
-        if spec.returns_values and _fills(lanes):
+        if forwarder.router.executor.made > made_max:
             break
     for part in parts.values():
         if type(part) is Away:
@@ -188,14 +210,6 @@ def divide(forwarder: Forwarder, client: Client, commands: Sequence[list[bytes]]
         lanes.count += len(done)
         pipeline.ready()
     return done
-
-
-def _fills(lanes: Lanes) -> bool:
-    """Count a request whose reply may be large. Return whether the next ones must wait."""
-    if lanes.postponed is None:
-        return False
-    lanes.postponed.note_unlimited()
-    return lanes.postponed.is_full
 
 
 def _may_go(replica_set: ReplicaSet, lanes: Lanes) -> bool:

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 from attrs import define
 
 from trio_dynomite.cluster.links.acceptor import Answer
+from trio_dynomite.cluster.links.packed import size_of
 from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.commands.refusals import quoted
 from trio_dynomite.commands.table import QUICK, find
@@ -19,12 +20,14 @@ from trio_dynomite.coordinator.forwarding.parts import (
     spec_of,
     undone,
 )
-from trio_dynomite.coordinator.requests.internal_commands import INTERNAL, TOO_MUCH, uses_of
+from trio_dynomite.coordinator.requests.internal_commands import INTERNAL, uses_of
 from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.coordinator.requests.request import NOBODY, Request
-from trio_dynomite.coordinator.requests.request_id import RequestId
+from trio_dynomite.coordinator.requests.request_id import RECORDS_BYTES, RequestId
 from trio_dynomite.coordinator.routing.levels import UNREACHABLE
+from trio_dynomite.data.effect import bytes_of
 from trio_dynomite.model import Level
+from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.protocol.replies import error
 
 if TYPE_CHECKING:
@@ -34,6 +37,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.counters import Counters
     from trio_dynomite.coordinator.limits.load import Load
     from trio_dynomite.coordinator.requests.router import Router
+    from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
     from trio_dynomite.data.uses import Uses
     from trio_dynomite.native.packed import PackedList
     from trio_dynomite.protocol.messages import GroupEntry, Groups
@@ -46,8 +50,10 @@ _JUST_MS = 250
 """A request that is later than this was already reported as late by its sender, or our clock has leapt."""
 _OVERTAKEN_S = 0.1
 """How long after a peer has reported its ring requests may arrive that it routed by the one before."""
-_AHEAD_BYTES = 16 << 20
-"""With more replies to send to a peer, its reads that are sent ahead go back (`requests/postponed.py`)."""
+_CROWDED_BYTES = RECORDS_BYTES // 4
+"""With more replies and effects under way for a peer, its requests are returned (`requests/postponed.py`).
+Each is copied several times, and the replicas must keep the replies of writes until they have arrived."""
+_POSTPONES = int(Ability.POSTPONES)
 
 
 class Served(Answer, eq=False):
@@ -61,11 +67,15 @@ class Served(Answer, eq=False):
     lanes: Lanes | None = None
     """Where its requests wait, if one of them or an earlier one of its lane does."""
     request_id: RequestId | None = None
+    size: int = 0
+    """Its share of `Acceptor.unanswered`."""
+    is_answered: bool = False
 
-    @property
-    def is_ahead(self) -> bool:
-        """Whether it has reads that may go back with TOO_MUCH."""
-        return bool(self.again and not self.lane)
+    def weigh(self, size: int) -> None:
+        """Count the bytes that it has made beyond those of its requests, which their sender limits."""
+        if size > self.size and not self.is_answered:
+            self.acceptor.unanswered += size - self.size
+            self.size = size
 
     def done(self, reply: Any) -> None:
         """Answer the group's only request. None: nothing was done, because this node cannot serve it."""
@@ -75,19 +85,29 @@ class Served(Answer, eq=False):
             self.have(0, [reply])
 
     def have(self, at: int, replies: Replies) -> None:
-        """Answer all requests of the group."""
-        self.acceptor.writing.discard(self)
-        self.acceptor.answer(self.number, replies, self.clock)
+        """Answer the requests of the group. Those without a reply are returned."""
+        self._answer(replies, self.clock)
 
     def refuse(self) -> None:
-        """Report that nothing was done. Refuse what follows in the lane until the peer knows."""
-        self.acceptor.writing.discard(self)
+        """Report that nothing was done."""
+        self.stop_lane()
+        self._answer(None, 0)
+
+    def stop_lane(self) -> None:
+        """Refuse what follows in the lane, until the peer knows that a request has not run."""
         refused = self.acceptor.refused
         if self.lane:
             refused[self.lane] = self.again
             if len(refused) > _REFUSED_MAX:
                 del refused[next(iter(refused))]
-        self.acceptor.answer(self.number, None, 0)
+
+    def _answer(self, replies: Replies | None, clock: int) -> None:
+        acceptor, self.is_answered = self.acceptor, True
+        if self.size:
+            acceptor.unanswered -= self.size
+            acceptor.unsent += max(self.size - size_of(replies or []), 0)  # at DC_ONE, its effects are unsent
+        acceptor.writing.discard(self)
+        acceptor.answer(self.number, replies, clock)
 
 
 @define(eq=False)
@@ -126,7 +146,6 @@ class Serving:
         self.update_time()
         acceptor.count_unsent()
         refused, revoked, turn = acceptor.refused, self.roster.revoked, self.turn
-        waiting_bytes = self.load.waiting_bytes  # it grows by the replies that wait for a comparison
         for group in groups.entries:
             lane, request_id, late_ms = group.lane, group.request_id, turn.steady_ms - group.until_ms
             answer = Served(acceptor, group.number, 0, lane, group.again, turn.mono_s - late_ms / 1000)
@@ -142,8 +161,9 @@ class Serving:
                 or self._is_untimely(acceptor.peer, group)
             ):
                 answer.refuse()
-            elif answer.is_ahead and acceptor.unsent + self.load.waiting_bytes - waiting_bytes > _AHEAD_BYTES:
-                answer.have(0, [TOO_MUCH])
+            elif _is_crowded(acceptor) and _may_return(acceptor, group):
+                answer.stop_lane()
+                answer.have(0, [])
             else:
                 if request_id:
                     answer.request_id = RequestId(request_id, acceptor, revoked)
@@ -177,16 +197,17 @@ class Serving:
             return False
         if not writes:  # after a difference, Python would ask the other datacenters once more
             is_near = options[0] is not _EACH or len(requests) > 1
-            may_return = answer.is_ahead and len(requests) > 1
-            return is_near and bundles.serve_reads(
-                replica_set, options, requests, answer, may_return=may_return
-            )
+            return is_near and self._read_in_core(bundles, replica_set, answer, options, requests)
         need, before, replies = replica_set.acks[options[1]], answer.acceptor.clock.last, type(requests)()
+        effects = replica_set.batch.effects
+        effect_bytes = bytes_of(effects)
         if replica_set.is_ready and need >= 0:
             bundles.core.run_group(replica_set.native, requests, replies, options[2], need)
         if not replies:
             return False
         answer.made(before)
+        made = replies.size + bytes_of(effects) - effect_bytes
+        answer.weigh(made - requests.size)
         if answer.request_id is not None:
             answer.request_id.record(replica_set.batch, replies)
         answer.acceptor.writing.add(answer)
@@ -195,7 +216,7 @@ class Serving:
             bundles.promise(
                 replica_set, options, Ran(requests, replies, here.follow(len(replies))), answer.request_id
             )
-            self._run_rest(answer, here, requests, is_apart=False)
+            self._run_rest(answer, here, requests, made, is_apart=False)
         elif need:
             bundles.promise(
                 replica_set, options, Ran(requests, replies, partial(answer.have, 0)), answer.request_id
@@ -203,6 +224,20 @@ class Serving:
         else:
             answer.have(0, replies)
         return True
+
+    def _read_in_core(
+        self,
+        bundles: Bundles,
+        replica_set: ReplicaSet,
+        answer: Served,
+        options: RequestOptions,
+        requests: PackedList,
+    ) -> bool:
+        may_return = bool(answer.again) and not answer.lane and len(requests) > 1
+        before = self.load.waiting_bytes  # it grows by the replies that wait for a comparison
+        is_served = bundles.serve_reads(replica_set, options, requests, answer, may_return=may_return)
+        answer.weigh(self.load.waiting_bytes - before - requests.size)
+        return is_served
 
     def _is_untimely(self, peer: Peer, group: GroupEntry) -> bool:
         """Whether a group comes before this node has its sender's hints, or was routed by another ring.
@@ -247,12 +282,13 @@ class Serving:
         if spec is None:
             answer.done(error(f"ERR unknown command '{quoted(args[0])}' on {self.name}"))
             return
-        before = self.router.keyspace.clock.last
+        before, made = self.router.keyspace.clock.last, self.router.executor.made
         if spec.write and spec.blocking is None:
             answer.acceptor.writing.add(answer)
         request = Request(spec, args, *options, answer, deadline_s=until_s, request_id=answer.request_id)
         reply = self.router.submit(spec, args, request)
         answer.made(before)
+        answer.weigh(self.router.executor.made - made - size_of(args))
         if reply is not None:
             answer.done(answer.acceptor.unless_outdated(reply))
 
@@ -268,21 +304,42 @@ class Serving:
         if not (spec_of(first).write and replica_set.is_ready and replica_set.serves) or need == UNREACHABLE:
             return False
         answer.acceptor.writing.add(answer)
-        self._run_rest(answer, Here(answer, 0, *options), requests, is_apart=need < 0)
+        self._run_rest(answer, Here(answer, 0, *options), requests, 0, is_apart=need < 0)
         return True
 
-    def _run_rest(self, answer: Served, here: Here, requests: Any, *, is_apart: bool) -> None:
-        """Run the requests of a group that have no place in `here` yet."""
-        before = self.router.keyspace.clock.last
+    def _run_rest(self, answer: Served, here: Here, requests: Any, made: int, *, is_apart: bool) -> None:
+        """Run the requests that have no place in `here` yet. The others have `made` so many bytes."""
+        acceptor, executor = answer.acceptor, self.router.executor
+        before, made_before = self.router.keyspace.clock.last, executor.made - made
+        asked = sum(map(size_of, requests)) if type(requests) is list else requests.size
         is_apart = is_apart or self.router.keyspace.store.capabilities.is_remote
         for args in requests[len(here.replies) :]:
+            if here.replies and _is_crowded(acceptor) and _postpones(acceptor):
+                answer.stop_lane()
+                break
             here.request_id = answer.request_id and answer.request_id.of(len(here.replies))
             if (lanes := self._lanes_for(answer, args)) is not None or is_apart:
                 here.run_apart(self.router, spec_of(args), args, lanes, answer.until_s)
             else:
                 here.run(self.router, replica_set_of(self.router, args), spec_of(args), args)
+            answer.weigh(executor.made - made_before - asked)
         answer.made(before)
         here.ran()
+
+
+def _is_crowded(acceptor: Acceptor) -> bool:
+    return acceptor.unsent + acceptor.unanswered > _CROWDED_BYTES
+
+
+def _postpones(acceptor: Acceptor) -> bool:
+    return bool(acceptor.peer.reported.flags & _POSTPONES)
+
+
+def _may_return(acceptor: Acceptor, group: GroupEntry) -> bool:
+    """Whether a whole group may be returned. The first one of a lane that comes again must run."""
+    if group.lane:
+        return _postpones(acceptor) and group.lane not in acceptor.refused
+    return bool(group.again)
 
 
 def _was_busy(roster: Roster) -> bool:

@@ -71,6 +71,7 @@ class Scatter:
     spec: CommandSpec
     args: list[bytes]
     caller: Caller
+    reply_max: int
     parts: list[Part] = field(factory=list)
     missing: int = 0
     waiter: Waiter | None = None
@@ -90,10 +91,12 @@ class Scatter:
             if not self.spec.write or not replies:
                 return None
             replies.append(nothing_done("the ring has changed meanwhile"))
-        return _joined(self.spec, self.args, [part.keys_at for part in parts], replies)
+        return _joined(self.spec, self.args, [part.keys_at for part in parts], replies, self.reply_max)
 
 
-def _joined(spec: CommandSpec, args: list[bytes], places: Iterable[list[int]], replies: list[bytes]) -> bytes:
+def _joined(
+    spec: CommandSpec, args: list[bytes], places: Iterable[list[int]], replies: list[bytes], reply_max: int
+) -> bytes:
     """Join the replies of all parts. `places` has the `keys_at` of each."""
     if (failure := failure_of(replies, may_change(spec))) is not None:
         return failure
@@ -105,7 +108,7 @@ def _joined(spec: CommandSpec, args: list[bytes], places: Iterable[list[int]], r
     for keys_at, reply in zip(places, replies, strict=True):
         found.update(zip([keys[at] for at in keys_at], elements(reply), strict=True))
     try:
-        return array(Repeats().values(keys, found.__getitem__))
+        return array(Repeats(reply_max).values(keys, found.__getitem__))
     except CommandError as refusal:
         return error(str(refusal))
 
@@ -137,7 +140,7 @@ def submit(router: Router, spec: CommandSpec, args: list[bytes], caller: Caller)
         return UNDONE  # the ring has changed
     if spec.write and (reason := shortfall_of(groups, caller.write_level)) is not None:
         return nothing_done(reason)
-    scatter = Scatter(spec, args, caller, missing=len(groups))
+    scatter = Scatter(spec, args, caller, router.keyspace.reply_max, missing=len(groups))
     for replica_set, keys_at in groups.items():
         some = _part_args(spec, args, keys_at)
         part = Part.of(caller, spec, some, NOBODY, replica_set=replica_set, whole=scatter, keys_at=keys_at)
@@ -148,8 +151,6 @@ def submit(router: Router, spec: CommandSpec, args: list[bytes], caller: Caller)
             part.done(reply)
     if not scatter.missing and (joined := scatter.joined()) is not None:
         return joined
-    if not spec.write and caller.lanes is not None and caller.lanes.postponed is not None:
-        caller.lanes.postponed.note_unlimited()  # it keeps the replies of some parts while others wait
     scatter.waiter = caller.wait()
     if not scatter.missing:
         scatter.waiter.done(None)  # type: ignore[arg-type]  # it is another node
@@ -167,7 +168,8 @@ def read_atomically(router: Router, spec: CommandSpec, args: list[bytes], caller
     waiter = caller.stall()
 
     def answer(replies: list[bytes]) -> None:
-        waiter.done(_joined(spec, args, [keys_at for _, keys_at in parts], replies))
+        places = [keys_at for _, keys_at in parts]
+        waiter.done(_joined(spec, args, places, replies, router.keyspace.reply_max))
 
     lanes = NO_LANES if caller.lanes is None else caller.lanes
     DoubleRead(router, reads, caller.read_level, caller.resp, answer, lanes).start()

@@ -13,7 +13,7 @@ from attrs import define, field
 
 from trio_dynomite.cluster.links.packed import encode_effects
 from trio_dynomite.cluster.replication.batch import Batch
-from trio_dynomite.data.effect import FIELDS, FLUSH, Flat
+from trio_dynomite.data.effect import FIELDS, FLUSH, Flat, bytes_of
 from trio_dynomite.protocol.frames import NOT_AGREED
 
 if TYPE_CHECKING:
@@ -27,8 +27,8 @@ if TYPE_CHECKING:
 
 HELD_S = 0.25
 """How long a batch waits for busy replicas. The deadline of its requests begins only when it is sent."""
-HELD_MAX = 500 * FIELDS
-"""A batch with more values than this is sent immediately."""
+HELD_MAX, _HELD_BYTES = 500 * FIELDS, 4 << 20
+"""A batch with more values or bytes than this is sent immediately."""
 
 
 @define(eq=False)
@@ -200,7 +200,8 @@ def _holds_back(replica_set: ReplicaSet, now_s: float) -> bool:
     A frame then has the writes of a round trip, not of a turn, which costs less for each write. The fastest
     replica sets the pace, so a slow one delays nobody."""
     batch, is_busy = replica_set.batch, False
-    if batch.is_urgent or replica_set.direct.effects or len(batch.effects) > HELD_MAX:
+    is_large = len(batch.effects) > HELD_MAX or bytes_of(batch.effects) > _HELD_BYTES
+    if batch.is_urgent or replica_set.direct.effects or is_large:
         return False
     for peer in replica_set.copies:
         if (link := peer.link) is not None and link.is_open:

@@ -41,8 +41,6 @@ STRAYED, BLOCKED_BY_LOCK, TOO_EARLY = b"!strayed\r\n", b"!lent\r\n", b"!early\r\
 listed keys that are locked or not committed."""
 BEHIND = b"!behind\r\n"
 """The reply to TRY or SPAN if the attempt that it follows has not succeeded on this node."""
-TOO_MUCH = b"!much\r\n"
-"""The only reply to a group of reads that were sent ahead, and have not run (`postponed.py`)."""
 LISTS = b"!lists "
 """Begins the reply to TRY for a script without declared keys that uses a hash tag, and to SPAN for a
 script that lists one. Nothing was written. A key with the tag follows."""

@@ -7,7 +7,8 @@ have their replies. Requests that come back undone go before later ones.
 
 from bisect import insort
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Collection
+from itertools import takewhile
 from math import inf
 from typing import TYPE_CHECKING, Any, Protocol
 
@@ -16,6 +17,7 @@ from attrs import define, field
 if TYPE_CHECKING:
     from trio_dynomite.cluster.links.link import Link
     from trio_dynomite.cluster.liveness.peer import Peer
+    from trio_dynomite.cluster.replication.batch import Waiter
     from trio_dynomite.commands.spec import CommandSpec
     from trio_dynomite.coordinator.requests.postponed import Postponed
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
@@ -36,12 +38,16 @@ class Waiting(Ordered, Protocol):
     tried: list[Peer]
     spec: CommandSpec
     args: list[bytes]
+    waiter: Waiter
 
     def go(self) -> bool:
         """Run it or send it. False: it must wait."""
 
+    def begin_anew(self) -> None:
+        """Give it its whole time again: it was postponed."""
 
-@define(eq=False)
+
+@define(eq=False, repr=False)
 class Lane:
     """One client's requests on one replica set."""
 
@@ -66,6 +72,8 @@ class Lane:
     """The held requests that no later one overtakes (`Forwarder.hold`)."""
     alone_until: int | None = None
     """In a new ring: the order of its last request that may need the transaction coordinator now."""
+    released: float = inf
+    """Its requests behind this order are postponed (`postponed.py`)."""
     _is_broken: bool = False
     """A request under way came back undone, so all later ones will."""
     _is_going: bool = False
@@ -93,7 +101,7 @@ class Lane:
             return
         self._is_going = True
         try:
-            while self.waiting:
+            while self.waiting and self.waiting[0].order <= self.released:
                 request = self.waiting.popleft()
                 if request.is_waiting and not request.go():
                     self.waiting.appendleft(request)
@@ -111,6 +119,37 @@ class Lane:
         """Try again, including the nodes that refused."""
         for request in self.waiting:
             request.tried.clear()
+        self.go_on()
+
+    # Postponed requests
+
+    def postpone(self) -> None:
+        """Let its requests wait until their client has room. Only a connection to this node knows that."""
+        if self.client.postponed is not None:
+            self.released = 0
+            self.client.postponed.add_lane(self)
+
+    def count_run(self, waiter: Waiter, made: int) -> None:
+        """Count the bytes that one of its requests has made on this node. If many wait, so do the next."""
+        if made and (postponed := self.client.postponed) is not None:
+            postponed.hold(waiter, made)
+            if self.waiting and postponed.holds_much:
+                self.postpone()
+
+    @property
+    def is_postponed(self) -> bool:
+        """As in `PostponedLane`."""
+        return self.released < inf
+
+    def release(self, most: int, unless: Collection[Waiter]) -> None:
+        """As in `PostponedLane`. The lanes of a new ring wait for those of a former one, so these go."""
+        if self.under_way or not self.waiting or self.waiting[0].order <= self.released:
+            return
+        if self.waiting[0].waiter in unless and not self.replica_set.is_retired:
+            return
+        self.released = self.waiting[most - 1].order if len(self.waiting) > most else inf
+        for request in takewhile(lambda one: one.order <= self.released, self.waiting):
+            request.begin_anew()
         self.go_on()
 
     # Requests in flight
@@ -163,6 +202,8 @@ class Lane:
         if not self.under_way:
             self.again += self._is_broken
             self._is_broken = self.is_held = False
+            if self.is_postponed and self.client.postponed is not None:
+                self.client.postponed.on_rest()
 
 
 class Lanes(dict["ReplicaSet", Lane]):
@@ -194,7 +235,7 @@ class Lanes(dict["ReplicaSet", Lane]):
         self.joints: list[Any] = []
         """Its unanswered requests that may use any key, in order (`locks/spanning.py`)."""
         self.postponed: Postponed | None = None
-        """Its reads that wait for room, if it is a connection to this node."""
+        """Its requests that wait for room, if it is a connection to this node."""
         self.until_ms = inf
         """Its next writes must start before this time (`Turn.steady_ms`)."""
         self.when_idle: tuple[Callable[[], None], ...] = ()

@@ -1,124 +1,153 @@
-"""Keep the replies to a client's pipeline from filling the nodes: only the serving node knows their size.
+"""Keep a client's pipeline from filling the nodes. Only the serving node knows what a request costs.
 
-A read is sent **ahead** if an earlier read of its client is still with another node. A node that has many
-replies to send does not run such a read, but returns it. It is then **postponed**: it has no deadline, and
-is sent again when its client has room for the reply. The first read is never ahead, so each round advances.
+So a node that has many replies and effects under way for a peer **returns** its further requests without
+running them (`forwarding/serving.py`). They are then **postponed**: they have no deadline, and are sent again
+when their client has room for the replies. The first one that is sent again always runs.
 
-Reads of one key must run in order. So the later reads on that replica set are postponed, too, even if they
-have come back with a reply.
-
-Other requests that return values cannot be postponed: writes such as LPOP, reads that follow a write in its
-lane or its group, and those that run in parts. Only their number is limited, by `protocol/window.py`.
+Writes, and the reads behind them, stay in their lane, which keeps their order. Other reads are in no lane.
+Those of one key must still run in order. So the later reads on that replica set are postponed, too, even if
+they have come back with a reply. A read may be returned only if it is sent **ahead**, while an earlier read
+of its client is still with another node.
 """
 
 from bisect import insort
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from math import inf
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol
 
 from attrs import define, field
 
-from trio_dynomite.protocol.window import NARROW, next_window
-
 if TYPE_CHECKING:
+    from trio_dynomite.cluster.replication.batch import Waiter
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
 HELD_BYTES = 16 << 20
 """With more replies that wait behind a missing one, a client's next commands wait, too."""
+_LIGHT_BYTES = 1 << 10
+"""Less is not counted: the number of a client's replies is limited, too."""
 _REPEATS = 64
-"""So many postponed reads are sent at a time."""
+"""So many postponed reads, or requests of a lane, are sent at a time."""
+
+
+class Read(Protocol):
+    """A postponed read."""
+
+    order: int
+    """Its place in its client's order."""
+    replica_set: ReplicaSet
+    waiter: Waiter
+
+    def start_again(self, *, is_wanted: bool) -> None:
+        """Submit it again. If its reply is not wanted, it ends without running."""
+
+
+class PostponedLane(Protocol):
+    """A lane with postponed requests."""
+
+    @property
+    def is_postponed(self) -> bool:
+        """Whether any are left."""
+
+    def release(self, most: int, unless: Collection[Waiter]) -> None:
+        """Let the next ones go if all its others have ended, unless the first is for one of these."""
 
 
 @define(eq=False)
 class Postponed:
-    """The postponed reads of one client, and what decides whether it has room."""
+    """The postponed requests of one client, and what decides whether it has room."""
 
-    on_answer: Callable[[], None]
-    """Called when no read is with another node any more, and some are postponed."""
-    is_abandoned: bool = False
-    """Whether its client has left. Its later writes wait for its reads, so these end without running."""
+    on_rest: Callable[[], None]
+    """Called when some may be sent again, because the others have ended."""
     _under_way: int = 0
     """Its reads that are with other nodes, and follow no write."""
-    _unlimited: int = 0
-    """Its requests that cannot be postponed, since it last had all replies."""
-    _replied: int = 0
-    """Bytes of its replies since then."""
-    _window: int = NARROW
+    _sizes: dict[Waiter, int] = field(factory=dict)
+    """For places in its queue, the bytes of their replies, and of the effects that these wait for."""
     _held: int = 0
-    """Bytes of its replies that wait behind a missing one."""
-    _reads: list[tuple[int, ReplicaSet, Callable[[], None]]] = field(factory=list)
-    """Each has its place in the client's order, and what submits it again."""
+    """Their sum."""
+    _reads: list[Read] = field(factory=list)
     _first: dict[ReplicaSet, int] = field(factory=dict)
     """For each of their replica sets, the place of the earliest."""
+    _lanes: dict[PostponedLane, None] = field(factory=dict)
 
     # Room
 
     @property
-    def is_full(self) -> bool:
-        """Whether the client's next commands must wait for replies."""
-        return self._held > HELD_BYTES or self._unlimited >= self._window or bool(self._reads)
-
-    def note_unlimited(self) -> None:
-        """Count a request that cannot be postponed."""
-        self._unlimited += 1
-
-    def hold(self, reply: bytes) -> None:
-        """Count a reply that waits in the client's queue."""
-        self._held += len(reply)
-
-    def expect(self, size: int) -> None:
-        """Count replies that are made, but wait for a comparison. They count until the queue is empty."""
-        self._held += size
-
-    def release(self, replies: bytes, *, are_all: bool) -> None:
-        """Count replies that have left the queue. Messages and short replies may never have been counted."""
-        self._held = max(0, self._held - len(replies))
-        self._replied += len(replies)
-        if are_all:
-            if self._unlimited:
-                self._window = next_window(self._window, self._unlimited, self._replied)
-            self._held = self._unlimited = self._replied = 0
-
-    # Reads
+    def has_requests(self) -> bool:
+        """Whether any are postponed."""
+        return bool(self._reads or self._lanes)
 
     @property
-    def has_reads(self) -> bool:
-        """Whether any are postponed."""
-        return bool(self._reads)
+    def holds_much(self) -> bool:
+        """Whether only the request may run whose reply is next."""
+        return self._held > HELD_BYTES
+
+    @property
+    def is_full(self) -> bool:
+        """Whether the client's next commands must wait for replies."""
+        return self.holds_much or self.has_requests
+
+    def hold(self, place: Waiter, size: int) -> None:
+        """Count bytes until a place has left the client's queue."""
+        if size > _LIGHT_BYTES:
+            self._sizes[place] = self._sizes.get(place, 0) + size
+            self._held += size
+
+    def release(self, place: Waiter) -> None:
+        """Note that a place has left the queue."""
+        self._held -= self._sizes.pop(place, 0)
+
+    def release_all(self) -> None:
+        """Note that the queue is empty. Some waiters were never in it, such as the parts of a request."""
+        self._sizes.clear()
+        self._held = 0
+
+    # Reads
 
     def note_sent(self) -> bool:
         """Count a read that goes to another node. Return whether it is ahead."""
         self._under_way += 1
         return self._under_way > 1
 
-    def has_earlier(self, order: int, replica_set: ReplicaSet) -> bool:
-        """Whether a read before this place is postponed on a replica set."""
-        return self._first.get(replica_set, inf) < order
+    def has_earlier(self, read: Read) -> bool:
+        """Whether an earlier read on its replica set is postponed."""
+        return self._first.get(read.replica_set, inf) < read.order
 
-    def add(self, order: int, replica_set: ReplicaSet, submit: Callable[[], None]) -> None:
+    def add(self, read: Read) -> None:
         """Postpone a read."""
-        insort(self._reads, (order, replica_set, submit), key=lambda read: read[0])
-        self._first[replica_set] = min(order, self._first.get(replica_set, order))
+        insort(self._reads, read, key=lambda one: one.order)
+        self._first[read.replica_set] = min(read.order, self._first.get(read.replica_set, read.order))
 
     def came_back(self) -> None:
         """Count a read that is no longer with another node, after it was answered or added."""
         self._under_way -= 1
         if self._reads and not self._under_way:
-            self.on_answer()
+            self.on_rest()
 
-    def submit(self, *, waits_for_write: bool) -> None:
-        """Submit the first reads again, unless others are under way: those could run before them.
+    # Lanes
 
-        Beside many held replies, only one goes, and none if these are known to wait for a write instead."""
-        is_held = self._held > HELD_BYTES
-        if self._under_way or (is_held and waits_for_write):
+    def add_lane(self, lane: PostponedLane) -> None:
+        """Note that a lane has postponed requests."""
+        self._lanes[lane] = None
+        self.on_rest()
+
+    # Sending again
+
+    def submit(self, behind: Collection[Waiter], *, are_wanted: bool) -> None:
+        """Send the first ones again.
+
+        While it `holds_much`, `behind` has the places behind the first missing reply, and is else empty.
+        `are_wanted`: the client is still there. If not, its reads end without running."""
+        for lane in list(self._lanes):
+            lane.release(1 if self.holds_much else _REPEATS, behind)
+        self._lanes = {lane: None for lane in self._lanes if lane.is_postponed}
+        if self._under_way:  # those could run before them
             return
-        most = 1 if is_held else _REPEATS
-        reads, self._reads = self._reads[:most], self._reads[most:]
-        self._first = {replica_set: order for order, replica_set, _ in reversed(self._reads)}
-        for _, _, submit in reads:
-            submit()
-
-    def drop(self) -> None:
-        """Forget them: their client has gone."""
-        self._reads, self._first, self.on_answer = [], {}, lambda: None
+        reads = self._reads[:_REPEATS]
+        if self.holds_much:
+            firsts = [read for read in self._reads if not self.has_earlier(read)]
+            reads = [read for read in firsts if read.waiter not in behind][:1]
+        for read in reads:
+            self._reads.remove(read)
+        self._first = {read.replica_set: read.order for read in reversed(self._reads)}
+        for read in reads:
+            read.start_again(is_wanted=are_wanted)

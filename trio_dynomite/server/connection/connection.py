@@ -7,6 +7,7 @@ another node takes a place in the queue, and later ones wait behind it.
 
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
+from itertools import islice
 from typing import TYPE_CHECKING, Any, ClassVar, Protocol
 
 from attrs import define, field
@@ -129,7 +130,7 @@ class Connections:
     statistics: Statistics
     users: Users
     output_max: int
-    """`limits.client_output`."""
+    """What a client may leave unread: `limits.client_output`, or less (`network/hub/unread.py`)."""
     by_id: dict[int, Connection] = field(factory=dict)
     of_redis: dict[int, Connection] = field(factory=dict)
     """Those that speak Redis's protocol. Use it only for what the others lack, such as subscriptions."""
@@ -247,7 +248,7 @@ class Connection:
 
     @property
     def postponed(self) -> Postponed:
-        """Its reads that wait for room."""
+        """Its requests that wait for room."""
         assert self.lanes.postponed is not None
         return self.lanes.postponed
 
@@ -416,20 +417,22 @@ class Connection:
 
     def go_on(self) -> None:
         """Run the delayed commands if nothing prevents it any more."""
-        self._repeat_reads()
+        self._repeat_postponed()
         self._resume()
         self.review_reserve()
 
     drained = go_on
     """Called when the client has read its output."""
 
-    def _repeat_reads(self) -> None:
-        """Send postponed reads again, as far as their replies have room."""
-        if not self.postponed.has_reads or (self.is_closing and not self.queue):
+    def _repeat_postponed(self) -> None:
+        """Send postponed requests again, as far as their replies have room."""
+        if not self.postponed.has_requests:
             return
         self.shared.full[self] = None
-        if self.pipe.unsent <= self.shared.output_max:
-            self.postponed.submit(waits_for_write=bool(self.queue) and self.queue[0].writes)
+        is_abandoned = bool(self.state.modes & ABANDONED)
+        if is_abandoned or self.pipe.unsent <= self.shared.output_max:
+            behind = {*islice(self.queue, 1, None)} if self.postponed.holds_much else ()
+            self.postponed.submit(behind, are_wanted=not is_abandoned)
 
     @property
     def must_pause(self) -> bool:
@@ -437,13 +440,15 @@ class Connection:
         queue, load = self.queue, self.shared.coordinator.load
         return bool(queue) and (len(queue) > QUEUE_MAX or self.postponed.is_full or load.is_high)
 
-    def must_stop(self, waiting_bytes: int) -> bool:
-        """Whether a run of commands ends at one whose reply comes later. The load had `waiting_bytes` before
-        the run, and has grown by the replies that wait for a comparison. If many, they are counted."""
-        made = self.shared.coordinator.load.waiting_bytes - waiting_bytes
-        if made > TURN_BYTES:
-            self.postponed.expect(made)
-        return self.stalled is not None or made > TURN_BYTES or self.must_pause
+    @property
+    def must_stop(self) -> bool:
+        """Whether a run of commands ends at one whose reply comes later."""
+        return self.stalled is not None or self.must_pause
+
+    def count_run(self, made: int) -> None:
+        """Count the bytes of replies and effects that a run of commands has made, if it must wait."""
+        if self.queue:
+            self.postponed.hold(self.queue[-1], made)
 
     def _resume(self) -> None:
         is_full = self.must_pause or self.pipe.unsent > self.shared.output_max
@@ -509,7 +514,7 @@ class Connection:
     def hang_up(self) -> None:
         """Close the connection behind the replies that were sent. All others are dropped."""
         self.queue.clear()
-        self.postponed.drop()
+        self.state.modes |= ABANDONED
         if self.client is not None:
             self.client.close()
         self.end()
@@ -543,10 +548,9 @@ class Connection:
         """Called when the connection has ended; later replies are dropped.
 
         If its client has left, the session goes on while it `has_commands`."""
+        self.state.modes |= ABANDONED
         if isinstance(reason, Lost) and self.has_commands:
             self.pipe = _Nowhere(self.closed)
-            self.state.modes |= ABANDONED
-            self.postponed.is_abandoned = True
             self.leave_core()
             self.shared.abandoned[self] = None
             self.shared.coordinator.turn.soon(self.go_on)  # unread replies may have delayed them
@@ -554,7 +558,6 @@ class Connection:
         self.shared.abandoned.pop(self, None)
         self.is_closing = True
         self.queue.clear()
-        self.postponed.drop()
         self.backlog.drop()
         self.stalled = None
         if self.client is not None:
@@ -613,6 +616,29 @@ class Connection:
         self.queue.append(place)
         return place
 
+    def divide(self, place: Place, writes: Sequence[bool]) -> list[Place]:
+        """Replace the place of several replies by one for each. `writes` says which requests write."""
+        places = [Place(self, writes=one) for one in writes]
+        for one in places:
+            one.asked_s = place.asked_s
+        if place in self.queue:  # else the connection has ended
+            at = self.queue.index(place)
+            self.queue.rotate(-at)
+            self.queue.popleft()
+            self.queue.extendleft(reversed(places))
+            self.queue.rotate(at)
+        return places
+
+    def take_from_core(self, writes: Sequence[bool], kinds: int, asked_s: float) -> list[Place]:
+        """Return a place for each request that the native core has begun. Later commands wait for all."""
+        whole = Place(self)
+        whole.asked_s = asked_s
+        if not self.is_closing:
+            self.queue.append(whole)
+            self.unanswered.add(kinds, None)
+            self.put_off(0, self.has_places)
+        return self.divide(whole, writes)
+
     def apart(self, submit: Callable[[], bytes | None]) -> bytes | None:
         """Run `submit`; if its reply comes later, give it a place of its own at the end of the queue."""
         was, self._is_apart = self._is_apart, True
@@ -635,7 +661,6 @@ class Connection:
 
     def wait_for(self, batch: Batch, need: int, reply: bytes) -> None:
         """`reply` may be sent when `batch` has `need` acknowledgements."""
-        self.postponed.hold(reply)
         queue = self.queue
         if queue:
             last = queue[-1]
@@ -681,12 +706,13 @@ class Connection:
         """Send the replies at the head of the queue that have come."""
         self._is_touched = False
         queue, now_s = self.queue, self.shared.coordinator.turn.mono_s
-        late = self.shared.statistics.durations.late
+        late, postponed = self.shared.statistics.durations.late, self.postponed
         out: list[bytes] = []
         failure, may_have_failed = b"", False
         while queue and (reply := queue[0].reply) is not None:
             out.append(reply)
             place = queue.popleft()
+            postponed.release(place)
             if not place.is_blocked:
                 late.append((now_s - place.asked_s, len(place.promised) or place.requests))
             elif place.messages:
@@ -698,15 +724,15 @@ class Connection:
         if failure:
             self._skip_behind(failure)
         data = b"".join(out)
-        self.postponed.release(data, are_all=not queue)
         if not queue:
+            postponed.release_all()
             self._queued_pushes = self.unanswered.kinds = 0
         if data:
             if may_have_failed:
                 self.session.send_failures(data)
             else:
                 self.pipe.write(data)
-        self._repeat_reads()
+        self._repeat_postponed()
         if self.is_closing:
             self.end()
         elif self.backlog.is_put_off:
@@ -869,5 +895,5 @@ class Place:
                 for result in elements(b"*\r\n" + reply):
                     self.connection.shared.statistics.tallies.answered(result)
             if not promised:  # else they were counted when they were made
-                self.connection.postponed.hold(self.reply)
+                self.connection.postponed.hold(self, len(self.reply))
             self.connection.touch()

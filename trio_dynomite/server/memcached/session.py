@@ -125,7 +125,7 @@ class MemcachedSession:
         watch = self.server.connections.modes and self.server.connections.modes & (
             MONITORED | TIMED | LOOKING
         )
-        size, started, waiting_bytes = 0, perf_counter(), coordinator.load.waiting_bytes
+        size, started, before = 0, perf_counter(), coordinator.executor.made
         for number, request in enumerate(commands):
             if (waits_for := self._must_wait_for(request)) is not None:
                 connection.put_off(len(commands) - number, waits_for)
@@ -135,7 +135,7 @@ class MemcachedSession:
                 counts[verb] = counts.get(verb, 0) + 1
             reply = service.watched(self, request, self._answer) if watch else self._answer(request)
             if reply is None:
-                if connection.must_stop(waiting_bytes):
+                if coordinator.executor.made - before > TURN_BYTES or connection.must_stop:
                     connection.put_off(len(commands) - number - 1)
                     break
                 continue
@@ -143,7 +143,7 @@ class MemcachedSession:
             reply = spoken(reply)
             if queue:
                 queue.append(Place(connection, reply))
-                connection.postponed.hold(reply)
+                connection.postponed.hold(queue[-1], len(reply))
             elif reply:
                 out.append(reply)
             size += len(reply)
@@ -152,6 +152,7 @@ class MemcachedSession:
                 break
             if connection.is_closing:
                 break
+        connection.count_run(coordinator.executor.made - before)
         if counts:
             service.count(self, counts, commands, perf_counter() - started, is_counted=bool(watch))
         if out:

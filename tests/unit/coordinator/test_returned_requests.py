@@ -1,0 +1,178 @@
+"""A node returns the requests of a pipeline that make too many bytes. Each still runs once, in its order."""
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+import pytest
+
+from tests.items import SHARDED
+from tests.sim.test_storms import FIRST, KIND_SEEDS, check_all
+from trio_dynomite.cluster.links.link import Link
+from trio_dynomite.coordinator.forwarding import serving
+from trio_dynomite.protocol.frames import Ability
+from trio_dynomite.testing.sim_client import SimClient
+from trio_dynomite.testing.sim_cluster import SimCluster
+from trio_dynomite.testing.storms.forms import SHORT
+
+pytestmark = pytest.mark.slow
+with_and_without_core = pytest.mark.parametrize("has_core", [True, False])
+MB = 1 << 20
+SHORT_JOBS = [str(number) for number in range(150)]
+LONG_JOBS = [f"{number:04}".ljust(MB // 2, "x") for number in range(40)]
+JOBS = SHORT_JOBS + LONG_JOBS
+
+
+def with_queues(*, has_core: bool = True, primaries: str = "b1") -> tuple[SimCluster, list[str]]:
+    """A cluster with a proxy, and a queue of `JOBS` at each of these primaries."""
+    cluster = SimCluster.started(SHARDED, has_core=has_core)
+    cluster.start_proxies("p1")
+    queues = [cluster.key_of(name) for name in primaries.split()]
+    for queue in queues:
+        cluster.ask("a1", ["RPUSH", queue, *SHORT_JOBS])
+        cluster.ask_each("a1", [["RPUSH", queue, job] for job in LONG_JOBS])
+    return cluster, queues
+
+
+@contextmanager
+def not_reading(client: SimClient) -> Iterator[None]:
+    client._connection.unsent += 1 << 30
+    yield
+    client._connection.unsent -= 1 << 30
+
+
+def pop_all(client: SimClient, queue: str, *, before: tuple[str, ...] = ()) -> list:
+    return client.send(*before, *[["LPOP", queue]] * len(JOBS))
+
+
+def requests_in_flight(cluster: SimCluster, node: str) -> int:
+    return cluster._node(node).raw.coordinator.load.in_flight
+
+
+@with_and_without_core
+@pytest.mark.parametrize("level", ["DC_ONE", "DC_QUORUM"])
+@pytest.mark.parametrize(("node", "before"), [("p1", ()), ("p1", ("SELECT 0",)), ("a1", ())])
+@pytest.mark.usefixtures("few_slots")
+def test_pops_wait_without_a_deadline_until_their_client_reads(node, before, level, has_core) -> None:
+    cluster, (queue,) = with_queues(has_core=has_core)
+    client = cluster.connect(node, level)
+
+    replies = pop_all(client, queue, before=before)
+    with not_reading(client):
+        cluster.wait(10)
+        assert cluster.ask("c1", ["LLEN", queue]) >= len(LONG_JOBS) - 10
+    cluster.wait(2)
+
+    assert replies[len(before) :] == JOBS
+    assert requests_in_flight(cluster, node) == 0
+
+
+@with_and_without_core
+@pytest.mark.parametrize("level", ["DC_ONE", "DC_QUORUM"])
+@pytest.mark.usefixtures("few_slots")
+def test_replies_keep_their_order_among_those_of_other_shards(level, has_core) -> None:
+    cluster, (first, second) = with_queues(has_core=has_core, primaries="b1 c2")
+    near, far = cluster.key_of("a1", "n"), cluster.key_of("b1", "f")
+    commands, expected = [], []
+    for number, job in enumerate(JOBS, 1):
+        commands += [["LPOP", first], ["INCR", near], ["LPOP", second], ["INCR", far]]
+        expected += [job, number, job, number]
+        if level == "DC_ONE":  # the core splits these
+            commands += [["MGET", far, near], ["MSET", far, str(number), near, str(number)]]
+            expected += [[str(number)] * 2, "OK"]
+
+    assert cluster.connect("a1", level).pipeline(*commands) == expected
+
+
+@with_and_without_core
+@pytest.mark.usefixtures("few_slots")
+def test_a_slow_shard_keeps_the_replies_of_another_from_piling_up(has_core) -> None:
+    cluster, (fast,) = with_queues(has_core=has_core)
+    cluster.ask_each("a1", [["RPUSH", fast, job] for job in LONG_JOBS])
+    slow = next(name for name in SHARDED.split() if name not in cluster.replicas("a1", fast))
+    commands = [["INCR", cluster.key_of(slow)], *[["LPOP", fast]] * len(JOBS + LONG_JOBS)]
+    cluster.delay("p1", slow, 0.3)
+
+    replies = cluster.connect("p1").send(*commands)
+    cluster.wait(0.4)
+    assert (replies, cluster.ask("c1", ["LLEN", fast]) > 30) == ([], True)
+    cluster.wait(2)
+
+    assert replies == [1, *JOBS, *LONG_JOBS]
+
+
+@with_and_without_core
+@pytest.mark.parametrize("after_s", [0.0005, 0.002, 0.004, 0.008])
+@pytest.mark.usefixtures("few_slots")
+def test_no_job_is_lost_or_repeated_if_the_primary_dies(after_s, has_core) -> None:
+    cluster, (queue,) = with_queues(has_core=has_core)
+    cluster.after(after_s, lambda: cluster.kill("b1"))
+
+    replies = pop_all(cluster.connect("p1"), queue)
+    cluster.wait(10)
+
+    assert replies == JOBS
+
+
+@with_and_without_core
+@pytest.mark.parametrize("after_s", [0, 1])
+@pytest.mark.usefixtures("few_slots")
+def test_the_writes_of_a_client_that_has_left_still_run(after_s, has_core) -> None:
+    cluster, (queue,) = with_queues(has_core=has_core)
+    client = cluster.connect("p1")
+
+    pop_all(client, queue)
+    with not_reading(client):
+        cluster.wait(after_s)
+        client.close()
+        cluster.wait(2)
+
+    assert cluster.ask("c1", ["LLEN", queue]) == 0
+    assert requests_in_flight(cluster, "p1") == 0
+
+
+@pytest.mark.usefixtures("few_slots")
+def test_a_node_of_the_last_release_gets_no_write_back() -> None:
+    cluster, (queue,) = with_queues()
+    cluster._node("a1").raw.coordinator.own.flags &= ~Ability.POSTPONES
+    cluster.wait(1)
+    client = cluster.connect("a1")
+
+    replies = pop_all(client, queue)
+    with not_reading(client):
+        cluster.wait(1)
+        assert replies == JOBS
+
+
+@pytest.mark.parametrize("level", ["DC_ONE", "DC_QUORUM"])
+@pytest.mark.parametrize(("node", "before"), [("p1", ()), ("b1", ()), ("b1", ("SELECT 0",))])
+@pytest.mark.usefixtures("few_slots")
+def test_copies_of_a_long_value_travel_a_few_at_a_time(node, before, level, monkeypatch) -> None:
+    cluster = SimCluster.started()
+    cluster.start_proxies("p1")
+    tag = "{" + cluster.key_of("b1") + "}"
+    cluster.ask("b1", ["SET", tag, LONG_JOBS[0]])
+    sizes, send_effects = [], Link.send_effects
+
+    def measured(link, batch, body, **options):
+        sizes.append(len(body))
+        send_effects(link, batch, body, **options)
+
+    monkeypatch.setattr(Link, "send_effects", measured)
+    replies = cluster.connect(node, level).pipeline(*before, *[["COPY", tag, f"{tag}2", "REPLACE"]] * 60)
+
+    assert replies[len(before) :] == [1] * 60
+    assert MB // 2 < max(sizes) < 8 * MB
+
+
+@pytest.mark.parametrize(
+    "kind",
+    [
+        "pipelined",
+        "proxied",
+        *[pytest.param(one, marks=pytest.mark.thorough) for one in ("moving", "spanning")],
+    ],
+)
+def test_every_promise_is_kept_while_all_nodes_return_what_they_may(kind, monkeypatch) -> None:
+    monkeypatch.setattr(serving, "_CROWDED_BYTES", -1)
+
+    check_all(kind, range(FIRST, FIRST + KIND_SEEDS), SHORT)
