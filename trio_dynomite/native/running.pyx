@@ -9,7 +9,8 @@ cimport cython
 from libc.stdint cimport int64_t, uint8_t, uint64_t
 
 from trio_dynomite.commands.repeats import TOO_LONG, UNCOUNTED
-from trio_dynomite.commands.transaction_replies import TransactionReplies
+from trio_dynomite.commands.transaction_replies import FEW_READS, TransactionReplies
+from trio_dynomite.data.record import COUNTS
 from trio_dynomite.protocol.replies import error as error_reply
 
 from trio_dynomite.native.buffers cimport Buffer, Packed, add, add_array, add_integer
@@ -27,6 +28,7 @@ from trio_dynomite.native.server_cache cimport ServerCache
 from trio_dynomite.native.table cimport IRREGULAR, TRANSACTION, Command
 
 cdef size_t _UNCOUNTED = UNCOUNTED
+cdef int _FEW_READS = FEW_READS
 cdef bytes _TOO_LONG = error_reply(TOO_LONG)
 
 
@@ -165,6 +167,9 @@ cdef class Runner:
         cdef int count = open_transaction(request, &data)
         if self.keyspace.usage is not None:
             self.evictor.owner.found_room()  # else its scripts could be refused for what it writes itself
+        if _needs_undo(self, request):
+            self.has_news = True  # its scripts may publish
+            return self.call(replica_set, <Command>request.command, request, out, resp)
         cdef size_t start = out.size, before
         cdef bint has_written = False
         add_array(out, count)
@@ -336,6 +341,45 @@ cdef int _run_counted(
         runner.run(replica_set, request, out, resp)
     replies.note(spec, args, out.size - before)
     return 0
+
+
+cdef bint _needs_undo(Runner runner, Request* request) except -1:
+    """Whether a transaction has a write, and many reads of values that may be too long. Only Python can undo it."""
+    cdef Packed data
+    cdef Request one
+    cdef int count = open_transaction(request, &data), reads = 0
+    cdef size_t size = 0
+    if count <= _FEW_READS:
+        return False
+    for _ in range(count):
+        if read_packed(&data, &one) and not runner.placer.commands.find(&one).writes:
+            reads += 1
+    if not _FEW_READS < reads < count:
+        return False
+    open_transaction(request, &data)
+    while size <= _UNCOUNTED and read_packed(&data, &one):
+        if runner.placer.place(None, &one) is not None and not (<Command>one.command).writes:
+            size += _bytes_named(runner, &one)
+    return size > _UNCOUNTED
+
+
+cdef size_t _bytes_named(Runner runner, Request* request) except? 0:
+    """Return the bytes of the values of a placed request's keys. Only the core knows them without the disk."""
+    cdef Place place
+    cdef Entry* entry
+    cdef size_t size = 0
+    cdef int at = request.first
+    while at <= request.last:
+        runner.placer.ring.locate(request.args[at], request.sizes[at], &place)
+        entry = runner.keyspace.table.held(place.slot, request.args[at], request.sizes[at])
+        if entry == NULL:
+            size += 0 if runner.keyspace.table.source is None else _UNCOUNTED
+        elif entry.form & IS_OBJECT:
+            size += getattr(runner.keyspace.table.record(entry)[COUNTS], "core_size", 0) or _UNCOUNTED
+        else:
+            size += entry.value_size
+        at += request.step
+    return size
 
 
 cdef inline size_t _bytes_of(Effects effects) noexcept:

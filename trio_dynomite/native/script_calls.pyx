@@ -120,13 +120,12 @@ cdef void _find_keys(Command command, Request* request) noexcept:
 
 
 cdef bint _run_queued(ScriptCalls calls, list args, Buffer* out, int resp) except -1:
-    """Run a command of a transaction, unless that may be undone. Return False if Python must."""
+    """Run a command of a transaction. Return False if Python must."""
     cdef Runner runner = calls.runner
     cdef Request request
-    cdef Place place
     cdef bytes arg
     cdef int at
-    if not 0 < len(args) <= ARGUMENTS_MAX or read(calls.replaced) is not None:
+    if not 0 < len(args) <= ARGUMENTS_MAX:
         return False
     request.count = len(args)
     for at in range(request.count):
@@ -139,9 +138,13 @@ cdef bint _run_queued(ScriptCalls calls, list args, Buffer* out, int resp) excep
     if effects is not None and type(effects) is not Effects:
         return False
     _find_keys(command, &request)
-    runner.placer.ring.locate(request.args[request.first], request.sizes[request.first], &place)
-    request.slot, runner.keyspace.now_ms = place.slot, read(runner.now_ms)
-    return runner.run_natively(<Effects>effects, command, &request, out, resp)
+    if not _keep(calls, command, &request):
+        return False
+    runner.keyspace.now_ms, runner.keyspace.replaced = read(runner.now_ms), read(calls.replaced)
+    try:
+        return runner.run_natively(<Effects>effects, command, &request, out, resp)
+    finally:
+        runner.keyspace.replaced = None
 
 
 cdef bint _reach(ScriptCalls calls, bytes key) except -1:
@@ -162,21 +165,28 @@ cdef bint _reach(ScriptCalls calls, bytes key) except -1:
 
 
 cdef bint _place(ScriptCalls calls, Command command, Request* request) except -1:
-    """Find the keys of a request, and keep their records as `Undo.keep` does."""
-    cdef dict replaced = read(calls.replaced)
-    cdef Keyspace keyspace = calls.runner.keyspace
-    cdef Entry* entry
-    cdef Place place = Place(0, 0)
+    """Find the keys of a script's request. Return False if it may not use them yet."""
     cdef int at
     _find_keys(command, request)
     for at in range(request.first, request.last + 1):
         key = request.args[at][:request.sizes[at]]
         if key not in <set?>read(calls.reached) and not _reach(calls, key):
             return False
+    return _keep(calls, command, request)
+
+
+cdef bint _keep(ScriptCalls calls, Command command, Request* request) except -1:
+    """Find the slot of a request. If it may be undone, keep the records that it writes, as `Undo.keep` does."""
+    cdef dict replaced = read(calls.replaced)
+    cdef Keyspace keyspace = calls.runner.keyspace
+    cdef Entry* entry
+    cdef Place place = Place(0, 0)
+    cdef int at
+    cdef bint keeps = command.writes and replaced is not None
     for at in range(request.last, request.first - 1, -1):
         calls.runner.placer.ring.locate(request.args[at], request.sizes[at], &place)
-        key = request.args[at][:request.sizes[at]] if command.writes else None
-        if command.writes and key not in replaced:
+        key = request.args[at][:request.sizes[at]] if keeps else None
+        if keeps and key not in replaced:
             entry = keyspace.table.find(place.slot, request.args[at], request.sizes[at])
             if entry != NULL and entry.value_size > LONG:
                 return False  # Python's patch divides it, so that no later script copies it

@@ -50,15 +50,32 @@ def test_reads_of_several_values_are_refused_if_the_reply_would_not_fit(has_core
 
 
 @pytest.mark.parametrize("has_core", [True, False])
-@pytest.mark.parametrize(("node", "database"), [("a1", 0), ("b1", 0), ("b1", 1)])
-def test_transaction_with_too_long_replies_is_refused_whole_unless_it_has_written(
-    node: str, database: int, has_core: bool
+@pytest.mark.parametrize(
+    ("node", "database", "storage"), [("a1", 0, "memory"), ("b1", 0, "rocksdb"), ("b1", 1, "memory")]
+)
+def test_transaction_with_too_long_replies_is_refused_whole(
+    node: str, database: int, storage: str, has_core: bool
 ) -> None:
-    cluster, value = SimCluster.started("a1 b1 c1", has_core=has_core), "x" * MB
+    cluster, value = SimCluster.started("a1 b1 c1", storage=storage, has_core=has_core), "x" * MB
     for name in ("a1", "b1", "c1"):
         cluster._node(name).raw.coordinator.keyspace.reply_max = 18 * MB
     client, reads = cluster.connect(node), [f"GET {{t}}{number}" for number in range(20)]
     client.pipeline(f"SELECT {database}", *[["SET", f"{{t}}{number}", value] for number in range(20)])
 
     assert client.pipeline("MULTI", *reads, "INCR {t}n", "EXEC")[-1] == TOO_LONG
-    assert client.pipeline("MULTI", "INCR {t}n", *reads, "EXEC")[-1] == [1, *[value] * 20]
+    writes = [
+        "INCR {t}n",
+        "APPEND {t}0 x",
+        "DEL {t}19",
+        "HSET {t}h f new",
+        "RPUSH {t}l new",
+        "EXPIRE {t}1 99",
+    ]
+    checks = ["GET {t}n", "STRLEN {t}0", "EXISTS {t}19", "HGET {t}h f", "LRANGE {t}l 0 -1", "TTL {t}1"]
+    client.pipeline("HSET {t}h f old", "RPUSH {t}l old")
+    assert client.pipeline("MULTI", *writes, *reads, "EXEC")[-1] == TOO_LONG
+    assert client.pipeline(*checks) == [None, MB, 1, "old", ["old"], -1]
+    assert client.pipeline("MULTI", *writes, *reads[1:18], "EXEC")[-1][len(writes) :] == [value] * 17
+    assert client.pipeline(*checks) == ["1", MB + 1, 0, "new", ["old", "new"], 99]
+    cluster.wait(0.5)
+    assert not cluster.differences()

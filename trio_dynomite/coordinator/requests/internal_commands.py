@@ -22,7 +22,7 @@ from trio_dynomite.commands.repeats import TOO_LONG, UNCOUNTED
 from trio_dynomite.commands.scripting.declared import uses_declared_keys_only
 from trio_dynomite.commands.spec import CommandSpec, Lua, Routing
 from trio_dynomite.commands.table import TABLE, find, lookup
-from trio_dynomite.commands.transaction_replies import TransactionReplies
+from trio_dynomite.commands.transaction_replies import FEW_READS, TransactionReplies
 from trio_dynomite.coordinator.requests.versions import has_changed, version
 from trio_dynomite.data.databases import name_of
 from trio_dynomite.data.effect import pack_record
@@ -49,6 +49,7 @@ ON_TXN_COORDINATOR = (
     " with the pattern's hash tag (with four racks or more, in EVAL_RO), or call KEYS or SCAN outside"
 )
 CROSS_SLOT = error("CROSSSLOT Keys in request don't hash to the same slot")
+_TOO_LONG = error(TOO_LONG)
 KEYS_MAX = 100_000
 """The most keys that one request may lock."""
 _PASSED_MAX = 10_000
@@ -266,18 +267,39 @@ def _transaction(ks: Any, args: list[bytes]) -> bytes:
     watched, commands = _decode(args[1])
     if any(has_changed(ks, key, seen) for key, seen in watched):
         return NULL_ARRAY[ks.resp]
-    return _run_all(ks, commands, may_write=True)
+    writes = [_may_write(entry) for entry in commands] if len(commands) > FEW_READS else []
+    if not any(writes) or writes.count(False) <= FEW_READS:
+        return _run_all(ks, commands, may_write=True)
+    last, undo, reply = ks.clock.last, Undo(ks), b""
+    try:
+        reply = _run_all(ks, commands, may_write=True, undo=undo)
+    finally:
+        (undo.roll_back if reply is _TOO_LONG else undo.commit)()
+    if reply is _TOO_LONG:
+        ks.clock.last = last  # as in `_try`
+    return reply
 
 
-def _run_all(ks: Any, commands: list[bytes | list[bytes]], *, may_write: bool) -> bytes:
-    """Return the array of their replies. An entry that is no list is a reply already."""
+def _run_all(
+    ks: Any, commands: list[bytes | list[bytes]], *, may_write: bool, undo: Undo | None = None
+) -> bytes:
+    """Return the array of their replies. An entry that is no list is a reply already.
+
+    If these are too long, all are refused together, unless one may have written without an `undo`."""
 
     def run(entry: bytes | list[bytes]) -> bytes:
-        return entry if isinstance(entry, bytes) else _run(ks, entry)
+        if isinstance(entry, bytes):
+            return entry
+        if undo is not None and (spec := _spec_of(entry)) is not None and spec.write:
+            undo.keep(spec.keys(entry))
+        return _run(ks, entry)
 
     native = ks.scripts and ks.scripts.native_calls(ks, may_write)
     start, done, last_size = native.run_all(ks, commands, run) if native else _run_uncounted(commands, run)
-    return start if done == len(commands) else _run_counted(ks, commands, done, last_size, start)
+    if done == len(commands):
+        return start
+    writes = (at for at, entry in enumerate(commands) if undo is None and _may_write(entry))
+    return _run_counted(ks, commands, run, (start, done, last_size), next(writes, len(commands)))
 
 
 def _run_uncounted(
@@ -294,26 +316,29 @@ def _run_uncounted(
 
 
 def _run_counted(
-    ks: Any, commands: list[bytes | list[bytes]], done: int, last_size: int, start: bytes
+    ks: Any,
+    commands: list[Any],
+    run: Callable[[bytes | list[bytes]], bytes],
+    uncounted: tuple[bytes, int, int],
+    first_kept: int,
 ) -> bytes:
-    """Run the commands after the first `done`, whose replies are in `start`, and return the whole array.
+    """Go on after `_run_uncounted`, and return the whole array.
 
-    Until one may have written, all can still be refused together."""
+    All can be refused together until the command at `first_kept` has run."""
+    start, done, last_size = uncounted
     replies, size, counted = [start], len(start), TransactionReplies(ks)
-    first_write = next((at for at, entry in enumerate(commands) if _may_write(entry)), len(commands))
     try:
-        last = commands[done - 1]
-        if isinstance(last, list) and (spec := INTERNAL.get(last[0]) or find(last)) is not None:
-            counted.note(spec, last, last_size)
+        if (spec := _spec_of(commands[done - 1])) is not None:
+            counted.note(spec, commands[done - 1], last_size)
         for at, entry in enumerate(commands[done:], done):
-            if size > ks.reply_max and at <= first_write:
-                return error(TOO_LONG)
-            if isinstance(entry, bytes) or (spec := INTERNAL.get(entry[0]) or find(entry)) is None:
-                replies.append(entry if isinstance(entry, bytes) else _run(ks, entry))
+            if size > ks.reply_max and at <= first_kept:
+                return _TOO_LONG
+            if (spec := _spec_of(entry)) is None:
+                replies.append(run(entry))
             elif (refusal := counted.refusal(spec, entry)) is not None:
                 replies.append(refusal)
             else:
-                replies.append(_run(ks, entry))
+                replies.append(run(entry))
                 counted.note(spec, entry, len(replies[-1]))
             size += len(replies[-1])
     finally:
@@ -321,10 +346,13 @@ def _run_counted(
     return b"".join(replies)
 
 
-def _may_write(entry: bytes | list[bytes]) -> bool:
-    if isinstance(entry, bytes) or (spec := INTERNAL.get(entry[0]) or find(entry)) is None:
-        return False
-    return not only_reads(spec, entry)
+def _spec_of(entry: bytes | list[bytes]) -> CommandSpec | None:
+    """Return the spec of a transaction's command; None for a reply, or an unknown command."""
+    return None if isinstance(entry, bytes) else INTERNAL.get(entry[0]) or find(entry)
+
+
+def _may_write(entry: Any) -> bool:
+    return (spec := _spec_of(entry)) is not None and not only_reads(spec, entry)
 
 
 def uses_of(requests: Iterable[list[bytes]], database: int = 0) -> Iterator[tuple[bytes, Use]]:
