@@ -9,6 +9,7 @@ from tests.items import SHARDED
 from tests.sim.test_storms import FIRST, KIND_SEEDS, check_all
 from trio_dynomite.cluster.links.link import Link
 from trio_dynomite.coordinator.forwarding import serving
+from trio_dynomite.coordinator.requests import postponed
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.testing.sim_client import SimClient
 from trio_dynomite.testing.sim_cluster import SimCluster
@@ -60,6 +61,7 @@ def test_pops_wait_without_a_deadline_until_their_client_reads(node, before, lev
     with not_reading(client):
         cluster.wait(10)
         assert cluster.ask("c1", ["LLEN", queue]) >= len(LONG_JOBS) - 10
+        assert requests_in_flight(cluster, node) == 0
     cluster.wait(2)
 
     assert replies[len(before) :] == JOBS
@@ -128,6 +130,69 @@ def test_the_writes_of_a_client_that_has_left_still_run(after_s, has_core) -> No
 
     assert cluster.ask("c1", ["LLEN", queue]) == 0
     assert requests_in_flight(cluster, "p1") == 0
+
+
+@with_and_without_core
+@pytest.mark.parametrize("writes", [0, 1])
+@pytest.mark.usefixtures("few_slots")
+def test_the_split_reads_of_a_client_that_has_left_end(writes, has_core) -> None:
+    cluster = SimCluster.started(SHARDED, has_core=has_core)
+    cluster.start_proxies("p1")
+    keys = [cluster.key_of("b1"), cluster.key_of("b2")]
+    cluster.ask_each("a1", [["SET", key, LONG_JOBS[0]] for key in keys])
+    client = cluster.connect("p1", "DC_ONE")
+
+    client.send(*[["SET", cluster.key_of("b1", "w"), "1"]] * writes, *[["MGET", *keys]] * 100)
+    with not_reading(client):
+        cluster.wait(0.5)
+        client.close()
+        cluster.wait(2)
+
+    assert requests_in_flight(cluster, "p1") == 0
+
+
+@with_and_without_core
+@pytest.mark.parametrize("push", ["RPUSH {} 1", "MULTI; RPUSH {} 1; EXEC"])
+@pytest.mark.parametrize("leaves", [False, True])
+@pytest.mark.usefixtures("few_slots")
+def test_a_postponed_push_is_skipped_behind_a_failed_write(leaves, push, has_core) -> None:
+    cluster, (queue,) = with_queues(has_core=has_core)
+    client, ids = cluster.connect("p1", "DC_ONE"), f"{{{queue}}}ids"
+    jobs = [["SET", f"{{{queue}}}{number}", "job"] for number in range(100)]
+
+    replies = client.send(*[["LPOP", queue]] * (len(SHORT_JOBS) + 10), *jobs, *push.format(ids).split("; "))
+    with not_reading(client):
+        cluster.wait(0.5)
+        cluster.pause("b1")
+    if leaves:
+        client.close()
+    cluster.wait(0.3)
+    cluster.kill("b1")
+    cluster.wait(10)
+
+    assert leaves or replies[-1].startswith("SKIPPED")
+    assert cluster.ask("c1", ["LLEN", ids]) == 0
+
+
+@pytest.mark.usefixtures("few_slots")
+def test_postponed_writes_all_end_after_a_new_ring_has_merged_their_lanes(monkeypatch) -> None:
+    monkeypatch.setattr(postponed, "HELD_BYTES", MB // 2)
+    monkeypatch.setattr(serving, "_CROWDED_BYTES", MB // 8)
+    cluster, value = SimCluster.started(SHARDED), "v" * (MB // 16)
+    cluster.start_proxies("p1")
+    keys = [cluster.key_of(name, name) for name in SHARDED.split()]
+    cluster.ask_each("a1", [["SET", key, value] for key in keys])
+    client = cluster.connect("p1")
+
+    replies = client.send(*[["GETEX", key, "PERSIST"] for key in keys] * 100)
+    with not_reading(client):
+        cluster.wait(0.5)
+        cluster.edit("a1 b1 c1")
+        cluster.reload()
+        cluster.wait(7)
+    cluster.wait(5)
+
+    assert replies == [value] * 600
 
 
 @pytest.mark.usefixtures("few_slots")

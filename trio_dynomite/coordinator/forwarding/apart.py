@@ -22,11 +22,11 @@ Divided = tuple[bool, bytes, bytes]
 class Apart:
     """Who gets each reply of each part."""
 
-    waiters: defaultdict[int, list[Waiter]] = field(factory=lambda: defaultdict(list))
+    _waiters: defaultdict[int, list[Waiter]] = field(factory=lambda: defaultdict(list), init=False)
 
     def add(self, place: Waiter, part: int) -> None:
         """Add the client's next request."""
-        self.waiters[part].append(place)
+        self._waiters[part].append(place)
 
     def add_split(self, place: Waiter, parts: Sequence[int], join: Callable[[Replies], bytes]) -> None:
         """The same for one that has a piece in each of these parts."""
@@ -34,9 +34,13 @@ class Apart:
         for at, part in enumerate(parts):
             self.add(ReplyTo(partial(pieces.have, at)), part)
 
+    def take(self, part: int) -> list[Waiter]:
+        """Return who gets each reply of a part, once."""
+        return self._waiters.pop(part)
+
     def have(self, at: int, replies: Replies) -> None:
         """Pass on the replies of a part."""
-        for waiter, reply in zip(self.waiters.pop(at), replies, strict=True):
+        for waiter, reply in zip(self.take(at), replies, strict=True):
             waiter.done(reply)
 
 

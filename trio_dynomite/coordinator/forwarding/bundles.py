@@ -115,9 +115,8 @@ class Bundles:
                 lanes = caller.lanes
                 lane, order = lanes.of(bundle.replica_set), lanes.count + 1
                 lanes.count += len(requests)
-                waiters = apart.waiters.pop(part)
                 self.forwarder.take_apart(
-                    caller, lane, requests, its_own, waiters, order=order, deadline_s=deadline_s
+                    caller, lane, requests, its_own, apart.take(part), order=order, deadline_s=deadline_s
                 )
                 lane.go_on()
             self.core.have(client, part, [])

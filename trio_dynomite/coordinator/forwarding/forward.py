@@ -30,8 +30,10 @@ from trio_dynomite.coordinator.forwarding.group import (
 from trio_dynomite.coordinator.forwarding.parts import spec_of, undone
 from trio_dynomite.coordinator.forwarding.unserved import may_wait, refusal, why_unserved
 from trio_dynomite.coordinator.requests import primary_reads
+from trio_dynomite.coordinator.requests.announcements import may_announce, refusal_after
 from trio_dynomite.coordinator.requests.internal_commands import for_primary, may_change, only_reads
 from trio_dynomite.coordinator.requests.lanes import NO_LANES, Lane, Lanes
+from trio_dynomite.coordinator.requests.postponed import UNWANTED, Postponed
 from trio_dynomite.coordinator.requests.request import (
     NOBODY,
     Inner,
@@ -41,7 +43,7 @@ from trio_dynomite.coordinator.requests.request import (
     run_late,
 )
 from trio_dynomite.coordinator.requests.request_id import UNDONE
-from trio_dynomite.protocol.replies import NULL, error
+from trio_dynomite.protocol.replies import error
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.replication.batch import Waiter
@@ -50,7 +52,6 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.forwarding.parking import Parking
     from trio_dynomite.coordinator.limits.deadlines import Deadlines
     from trio_dynomite.coordinator.limits.load import Load
-    from trio_dynomite.coordinator.requests.postponed import Postponed
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.requests.router import Router
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
@@ -103,6 +104,8 @@ class Forward(Request):
                 return not lane.under_way and self._go_back(lane)
             self.expire()
             return True
+        if self._is_renewed and self._is_skipped(lane):
+            return True
         if lane.waits_here and lane.is_behind_one_here(self):
             return False
         if self.request_id is not None and (replica_set.is_retired or (lane.under_way and lane.peer)):
@@ -126,6 +129,14 @@ class Forward(Request):
         if replica_set.is_ready if self.spec.write else replica_set.serves:
             return self._run(NO_LANES)
         return not lane.under_way and self._go_elsewhere(lane)
+
+    def _is_skipped(self, lane: Lane) -> bool:
+        """Refuse a push that has outlived a failed write of its client. Return whether it was."""
+        failure = b"" if lane.client.postponed is None else lane.client.postponed.failure
+        if not (failure and may_announce(self.forwarder.router, self.spec, self.args)):
+            return False
+        self.done(error(refusal_after(failure)))
+        return True
 
     def _go_back(self, lane: Lane) -> bool:
         """Return it to the other node, with those behind it: a read could run here, and miss this write."""
@@ -290,13 +301,15 @@ class Forward(Request):
         assert self.lane is not None
         waiter, self.waiter = self.waiter, NOBODY  # its first deadline keeps this object for a while
         again = Request(self.spec, self.args, *options_of(self), self.lane.client, waiter, order=self.order)
-        reply = self._submit_for(again) if is_wanted else NULL[self.resp]
+        reply = self._submit_for(again) if is_wanted else UNWANTED
         if reply is not None:
             waiter.done(reply)
 
     def begin_anew(self) -> None:
         """As in `Waiting`."""
         deadlines, turn = self.forwarder.deadlines, self.forwarder.turn
+        if self.deadline_s == inf:
+            self.forwarder.load.begin(self.size)
         self.tried.clear()
         self._refused_by = None
         self._late_s, self._is_renewed = 0.0, True
@@ -326,8 +339,10 @@ class Forward(Request):
             return
         if self._group is not None:
             self._group.expire()
-        elif self.lane is not None and self.order > self.lane.released:
-            return  # it is postponed
+        elif self.is_waiting and self.lane is not None and self.order > self.lane.released:
+            # It may stay postponed for long, and must then cost neither other clients nor a stop.
+            self.forwarder.load.end(self.size)
+            self.deadline_s, self._is_renewed = inf, True
         elif self.is_waiting and self._goes_back_late:  # when its turn comes
             self.forwarder.deadlines.extend(self, self.forwarder.turn.mono_s)
         elif self.is_waiting and not self._renews():

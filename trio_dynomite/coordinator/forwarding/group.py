@@ -106,7 +106,7 @@ class Group(Struct, eq=False):
     is_over: bool = False
     writes: bool = True
     asked: int = 0
-    """The number of its requests, if the peer may return the last ones. It then sends fewer replies."""
+    """The number of its requests, unless it is a call. A peer that returns some sends fewer replies."""
     late_s: float = inf
     """From then on, errors among its replies may be due to their deadline."""
     request_id: int = 0

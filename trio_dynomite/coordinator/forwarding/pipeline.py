@@ -91,7 +91,7 @@ class Pipeline:
             for part, replies in enumerate(ended):
                 if replies:
                     self._apart.have(part, replies)
-        return self._apart.waiters.pop(at)
+        return self._apart.take(at)
 
     def ready(self) -> None:
         """Count down; answer the client if nothing is missing."""

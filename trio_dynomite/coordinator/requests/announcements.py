@@ -15,7 +15,15 @@ from attrs import define
 
 from trio_dynomite.commands.spec import MESSAGE, CommandSpec, Routing
 from trio_dynomite.commands.table import SPECS
-from trio_dynomite.coordinator.requests.internal_commands import AS, IN
+from trio_dynomite.coordinator.requests.internal_commands import (
+    AS,
+    IN,
+    NEAR,
+    TRANSACTION,
+    TRY,
+    contents_of,
+    inner_of,
+)
 from trio_dynomite.data.databases import name_of
 
 if TYPE_CHECKING:
@@ -95,16 +103,25 @@ def of_requests(router: Router, requests: Requests) -> int:
     return kinds
 
 
+def may_announce(router: Router, spec: CommandSpec, args: list[bytes]) -> bool:
+    """Whether a request announces anything, in the form in which it goes to another node."""
+    if spec is AS or spec is IN or spec is NEAR or spec is TRY:
+        return may_announce(router, *inner_of(args[1:]))
+    if spec is TRANSACTION:
+        return any([one and may_announce(router, one, entry) for one, entry in contents_of(spec, args)[1]])
+    return bool(of_requests(router, [(spec, args)]))
+
+
 def of_script(router: Router, args: list[bytes]) -> int:
     """Return what a request that runs a script announces: MESSAGE if it may push or publish, else 0."""
     while args[0] in _WRAPPERS:
         args = args[2:]
     source = router.keyspace.scripts.source_of(args[0].lower(), args[1])
-    return MESSAGE if source is None or _may_announce(source) else 0
+    return MESSAGE if source is None or _may_call_one(source) else 0
 
 
 @lru_cache(maxsize=64)
-def _may_announce(source: bytes) -> bool:
+def _may_call_one(source: bytes) -> bool:
     return _MAY_ANNOUNCE.search(source) is not None
 
 

@@ -170,7 +170,7 @@ def scripts_of(ks: Any, spec: CommandSpec, args: list[bytes]) -> bytes:
     """Like `script_of`, also for a packed transaction."""
     if spec is not TRANSACTION:
         return script_of(ks, spec, args)
-    _, commands = _contents_of(spec, args)
+    _, commands = contents_of(spec, args)
     return b"".join({queued_script_of(ks, one, entry): None for one, entry in commands if one is not None})
 
 
@@ -251,7 +251,7 @@ def pack_transaction(watched: list[tuple[bytes, int]], commands: list[bytes | li
     return _encode([watched, commands])
 
 
-def _contents_of(
+def contents_of(
     spec: CommandSpec, args: list[bytes]
 ) -> tuple[bool, list[tuple[CommandSpec | None, list[bytes]]]]:
     """Return whether a request has watched keys, and its commands: those of a transaction, or itself."""
@@ -381,7 +381,7 @@ def needs_memory(spec: CommandSpec, args: list[bytes]) -> bool:
 
 def may_grow(args: list[bytes]) -> bool:
     """Whether this packed transaction has a command that may need more memory."""
-    _, commands = _contents_of(TRANSACTION, args)
+    _, commands = contents_of(TRANSACTION, args)
     return any("denyoom" in spec.flags for spec, _ in commands if spec is not None)
 
 
@@ -467,13 +467,13 @@ def only_reads(spec: CommandSpec, args: list[bytes]) -> bool:
         return not (find(args) or spec).write
     if spec is not TRANSACTION:
         return not spec.write or _stores_nothing(spec, args)
-    _, commands = _contents_of(spec, args)
+    _, commands = contents_of(spec, args)
     return all(one is None or only_reads(one, entry) for one, entry in commands)
 
 
 def reads_only_records(spec: CommandSpec, args: list[bytes]) -> bool:
     """Whether a command or transaction needs nothing but the records of its keys, and changes none."""
-    is_watching, commands = _contents_of(spec, args)
+    is_watching, commands = contents_of(spec, args)
     for one, entry in commands:
         if one is None or one.write or one.script or one.patterns or one.tells_usage or not one.keys(entry):
             return False
@@ -484,7 +484,7 @@ def extents_of(spec: CommandSpec, args: list[bytes]) -> dict[bytes, Extent]:
     """Return how much a request needs of each key; nothing if it needs the whole values.
 
     WATCH does, because it compares their versions."""
-    is_watching, commands = _contents_of(spec, args)
+    is_watching, commands = contents_of(spec, args)
     extents: dict[bytes, Extent] = {}
     for one, entry in commands:
         if is_watching or one is None or one.extents is None:

@@ -142,10 +142,13 @@ class Lane:
         return self.released < inf
 
     def release(self, most: int, unless: Collection[Waiter]) -> None:
-        """As in `PostponedLane`. The lanes of a new ring wait for those of a former one, so these go."""
+        """As in `PostponedLane`.
+
+        A new ring can merge lanes, and then any request may have the next reply. Its lanes also wait for
+        those of the former ring."""
         if self.under_way or not self.waiting or self.waiting[0].order <= self.released:
             return
-        if self.waiting[0].waiter in unless and not self.replica_set.is_retired:
+        if all(one.waiter in unless for one in self.waiting) and not self.replica_set.is_retired:
             return
         self.released = self.waiting[most - 1].order if len(self.waiting) > most else inf
         for request in takewhile(lambda one: one.order <= self.released, self.waiting):

@@ -8,6 +8,9 @@ Writes, and the reads behind them, stay in their lane, which keeps their order. 
 Those of one key must still run in order. So the later reads on that replica set are postponed, too, even if
 they have come back with a reply. A read may be returned only if it is sent **ahead**, while an earlier read
 of its client is still with another node.
+
+A push that was postponed no longer fails together with the writes before it (`announcements.py`). So it is
+refused if any write of its client has failed meanwhile.
 """
 
 from bisect import insort
@@ -17,10 +20,14 @@ from typing import TYPE_CHECKING, Protocol
 
 from attrs import define, field
 
+from trio_dynomite.protocol.replies import error
+
 if TYPE_CHECKING:
     from trio_dynomite.cluster.replication.batch import Waiter
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
+UNWANTED = error("ERR the client has left")
+"""Ends a postponed read without running it."""
 HELD_BYTES = 16 << 20
 """With more replies that wait behind a missing one, a client's next commands wait, too."""
 _LIGHT_BYTES = 1 << 10
@@ -49,7 +56,7 @@ class PostponedLane(Protocol):
         """Whether any are left."""
 
     def release(self, most: int, unless: Collection[Waiter]) -> None:
-        """Let the next ones go if all its others have ended, unless the first is for one of these."""
+        """Let the next ones go if all its others have ended, unless each is for one of these."""
 
 
 @define(eq=False)
@@ -58,6 +65,8 @@ class Postponed:
 
     on_rest: Callable[[], None]
     """Called when some may be sent again, because the others have ended."""
+    failure: bytes = b""
+    """The error of the cluster with which a write has ended, since the client last had all its replies."""
     _under_way: int = 0
     """Its reads that are with other nodes, and follow no write."""
     _sizes: dict[Waiter, int] = field(factory=dict)
@@ -92,14 +101,18 @@ class Postponed:
             self._sizes[place] = self._sizes.get(place, 0) + size
             self._held += size
 
-    def release(self, place: Waiter) -> None:
-        """Note that a place has left the queue."""
-        self._held -= self._sizes.pop(place, 0)
+    def release(self, place: Waiter) -> int:
+        """Note that a place has left the queue. Return its bytes."""
+        size = self._sizes.pop(place, 0)
+        self._held -= size
+        return size
 
     def release_all(self) -> None:
         """Note that the queue is empty. Some waiters were never in it, such as the parts of a request."""
         self._sizes.clear()
         self._held = 0
+        if not self._lanes:  # else its client has left
+            self.failure = b""
 
     # Reads
 

@@ -15,7 +15,7 @@ from attrs import define, field
 from trio_dynomite.commands.memcached.specs import shown_as
 from trio_dynomite.coordinator.requests.announcements import Unanswered, refusal_after
 from trio_dynomite.coordinator.requests.lanes import Lanes
-from trio_dynomite.coordinator.requests.postponed import Postponed
+from trio_dynomite.coordinator.requests.postponed import UNWANTED, Postponed
 from trio_dynomite.data.databases import MARK, name_of
 from trio_dynomite.errors import UnreadableError
 from trio_dynomite.protocol.arrays import elements
@@ -621,6 +621,8 @@ class Connection:
         places = [Place(self, writes=one) for one in writes]
         for one in places:
             one.asked_s = place.asked_s
+        place.reply = b""  # for those who watch it
+        self.postponed.hold(places[-1], self.postponed.release(place))
         if place in self.queue:  # else the connection has ended
             at = self.queue.index(place)
             self.queue.rotate(-at)
@@ -891,7 +893,9 @@ class Place:
             if failure:
                 self.failure = failure
                 self.connection.unanswered.replica_set = None  # now pushes on that replica set must wait, too
-            if reply[:1] == b"-" or (self.specs and b"\n-" in reply):
+            if (reply[:1] == b"-" and reply is not UNWANTED) or (self.specs and b"\n-" in reply):
+                postponed = self.connection.postponed
+                postponed.failure = postponed.failure or self.failure_of_write()
                 for result in elements(b"*\r\n" + reply):
                     self.connection.shared.statistics.tallies.answered(result)
             if not promised:  # else they were counted when they were made
