@@ -68,7 +68,7 @@ class Executor:
     listed_in_turn: dict[ReplicaSet | None, list[ReplicaSet]] = field(factory=dict, init=False)
     """The replica sets of the scripts that have in this turn, with the others that they have listed."""
     made: int = field(default=0, init=False)
-    """The bytes of all replies and effects so far. Its growth tells a caller what some requests have cost."""
+    """The bytes of all replies, effects and loaded records so far. Its growth is the cost of requests."""
     _is_nested: bool = field(default=False, init=False)
     _is_request: bool = field(default=True, init=False)
     """Whether a client has sent the running command, and not a script."""
@@ -120,10 +120,11 @@ class Executor:
             if keyspace.store.may_forget and spec.write and replica_set is not None and not _only_calls(spec):
                 keyspace.evict_lost(spec.keys(args))
             effects = keyspace.effects
-            effect_bytes = bytes_of(effects)
+            effect_bytes, cached_bytes = bytes_of(effects), keyspace.store.cached_bytes
             reply = spec.handler(keyspace, args)  # type: ignore[misc]
             if not self._is_nested:
-                self.made += len(reply) + bytes_of(effects) - effect_bytes
+                loaded = keyspace.store.cached_bytes - cached_bytes  # no record leaves before the turn ends
+                self.made += len(reply) + max(bytes_of(effects) - effect_bytes, loaded)
             return self.unless_too_long(spec, reply) if len(reply) > UNCOUNTED else reply
         except Exception as error:
             return self.failed(spec, error, args)

@@ -19,6 +19,7 @@ class Core:
     keyspace: Keyspace
     tallies: Tallies
     placer: Placer
+    grown: int
     is_on: bool
     pauses_writes: bool
     is_wide: bool

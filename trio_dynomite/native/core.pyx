@@ -226,7 +226,7 @@ cdef class Core:
         cdef const uint8_t* divided = data  # where the requests of the division begin
         cdef int unmade = 0  # those of them whose replies are not made yet
         cdef bint has_write = False
-        cdef size_t effect_bytes = self.runner.effect_bytes
+        cdef size_t grown = self.runner.grown
         if self.keyspace.table.source is not None:
             # A turn can wait for a disk, but not for a server, whose key may be locked again by now.
             fetched = data + <int>(client.has_fetched and self.runner.cache is None)
@@ -330,7 +330,7 @@ cdef class Core:
                     tallies.lap(client, lap, at - lap)
                 lap = at
                 self._keep_time(tallies.lap_ns)
-            if self.runner.effect_bytes - effect_bytes > <size_t>(at - data) + LONG_BYTES:
+            if self.runner.grown - grown > <size_t>(at - data) + LONG_BYTES:
                 need = LATER
                 break
         is_script = client.division is not None and client.last is not None and client.last.runs_script
@@ -765,13 +765,14 @@ cdef class Core:
         """Execute reads that are compared with other replicas: those of a bundle, or else of a peer's group.
 
         Return their replies, and the keys and the joint digest of each client's records. Return None if the
-        reads must go on one by one, or raise TooLargeError if their replies are the reason."""
+        reads must go on one by one, or raise TooLargeError if their bytes are the reason."""
         cdef PackedList replies = PackedList(), asked
         cdef Packed data = Packed(requests.buffer.data, requests.buffer.data + requests.buffer.size)
         cdef Request request
         cdef uint64_t digest
         cdef int clients = 1 if bundle is None else len(bundle.clients), number
         cdef list keys = [], digests = []
+        cdef size_t grown = self.runner.grown
         self.enter()
         try:
             for number in range(clients):
@@ -784,7 +785,7 @@ cdef class Core:
                         return None
                     if (<Command>request.command).writes:
                         return None
-                    if replies.buffer.size > GROUP_BYTES + number * LONG_BYTES:
+                    if replies.buffer.size + self.runner.grown - grown > GROUP_BYTES + number * LONG_BYTES:
                         raise TooLargeError
                     if not self._read(replica_set, &request, resp, None if bundle is None else bundle.clients[number]):
                         raise TooLargeError
@@ -920,6 +921,11 @@ cdef class Core:
 
     # Requests of other nodes
 
+    @property
+    def grown(self) -> int:
+        """The bytes of all effects and records that its requests have made, or have read from a disk."""
+        return self.runner.grown
+
     def missing(self, PackedList requests not None, int read_level) -> list[bytes]:
         """Return the keys of a peer's requests whose records must be fetched."""
         cdef Packed data = Packed(requests.buffer.data, requests.buffer.data + requests.buffer.size)
@@ -946,18 +952,18 @@ cdef class Core:
         """Execute a peer's requests on this replica set, up to the first that Python must execute, and append their
         replies. `need` is the number of acknowledgements for a write; -1 if the group may only read.
 
-        Return whether it has stopped because of the size of replies and effects."""
+        Return whether it has stopped because of the bytes that they have made."""
         cdef Packed data = Packed(requests.buffer.data, requests.buffer.data + requests.buffer.size)
         cdef Request request
         cdef Py_ssize_t first
         cdef size_t last = len(_DIGEST)
         cdef bint writes, has_digest = requests.buffer.size > last and _is_digest(data.end - last, data.end)
         cdef uint64_t digest = 0
-        cdef size_t effect_bytes = self.runner.effect_bytes
+        cdef size_t grown = self.runner.grown
         self.enter()
         try:
             while replies.count < requests.count:
-                if replies.buffer.size + self.runner.effect_bytes - effect_bytes > requests.buffer.size + GROUP_BYTES:
+                if replies.buffer.size + self.runner.grown - grown > requests.buffer.size + GROUP_BYTES:
                     return True
                 if _is_digest(data.at, data.end):
                     replies.append(b":%d\r\n" % digest)

@@ -29,7 +29,7 @@ cdef class Runner:
     cdef int64_t began_ms  # the time of Python's clock at `enter`
     cdef uint64_t least_clock  # that a new timestamp has at this time
     cdef Py_ssize_t noticed  # the number of written keys when blocked commands were last called
-    cdef size_t effect_bytes  # of all its writes so far
+    cdef size_t grown  # the bytes by which all its requests so far have grown their batch or the table
     cdef bint has_news  # whether Python has something to send since `enter`
 
     cdef int enter(self) except -1

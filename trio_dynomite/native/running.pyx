@@ -130,7 +130,8 @@ cdef class Runner:
         cdef Command command = <Command>request.command
         if command.writes and replica_set.effects is None and not replica_set.is_alone:
             replica_set.effects = replica_set.owner.batch.effects
-        cdef size_t counted = self.effect_bytes, before = _bytes_of(replica_set.effects)
+        cdef size_t grown = self.grown
+        cdef int64_t effect_bytes = _bytes_of(replica_set.effects), used = self.keyspace.table.used
         if command.form == TRANSACTION:
             self._run_transaction(replica_set, request, out, resp)
         elif self.cache is not None:
@@ -139,7 +140,7 @@ cdef class Runner:
             _run_on_disk(self, replica_set, command, request, out, resp)
         elif not self.run_natively(replica_set.effects, command, request, out, resp):
             self.call(replica_set, command, request, out, resp)
-        self.effect_bytes = counted + max(_bytes_of(replica_set.effects), before) - before
+        self.grown = grown + max(_bytes_of(replica_set.effects) - effect_bytes, self.keyspace.table.used - used, 0)
         if command.writes and (request.last >= request.first + request.step or command.form == TRANSACTION):
             if replica_set.effects is not None:
                 replica_set.owner.batch.is_joint = True
@@ -382,7 +383,7 @@ cdef size_t _bytes_named(Runner runner, Request* request) except? 0:
     return size
 
 
-cdef inline size_t _bytes_of(Effects effects) noexcept:
+cdef inline int64_t _bytes_of(Effects effects) noexcept:
     return 0 if effects is None else effects.buffer.size
 
 

@@ -11,6 +11,7 @@ from trio_dynomite.cluster.links.link import Link
 from trio_dynomite.coordinator.forwarding import serving
 from trio_dynomite.coordinator.requests import postponed
 from trio_dynomite.protocol.frames import Ability
+from trio_dynomite.storage.rocksdb.records import Book
 from trio_dynomite.testing.sim_client import SimClient
 from trio_dynomite.testing.sim_cluster import SimCluster
 from trio_dynomite.testing.storms.forms import SHORT
@@ -227,6 +228,35 @@ def test_copies_of_a_long_value_travel_a_few_at_a_time(node, before, level, monk
 
     assert replies[len(before) :] == [1] * 60
     assert MB // 2 < max(sizes) < 8 * MB
+
+
+@pytest.mark.parametrize(
+    ("node", "before", "command", "reply"),
+    [
+        ("p1", (), "TTL {}", -1),
+        ("p1", (), "EXPIRE {} 100", 1),
+        pytest.param("b1", (), "EXPIRE {} 100", 1, marks=pytest.mark.thorough),
+        pytest.param("b1", ("SELECT 0",), "EXPIRE {} 100", 1, marks=pytest.mark.thorough),
+    ],
+)
+@pytest.mark.usefixtures("few_slots")
+def test_long_values_are_loaded_from_the_disk_a_few_at_a_time(
+    node, before, command, reply, monkeypatch
+) -> None:
+    cluster = SimCluster.started(storage="rocksdb", settings={"storage.cache": MB})
+    cluster.start_proxies("p1")
+    keys, cached, commit = [f"{{{cluster.key_of('b1')}}}{number}" for number in range(200)], [], Book.commit
+    cluster.ask_each("b1", [["SET", key, "v" * (MB // 3)] for key in keys])
+
+    def measured(book, **options):
+        cached.append(book.cache.used)
+        commit(book, **options)
+
+    monkeypatch.setattr(Book, "commit", measured)
+    replies = cluster.connect(node).pipeline(*before, *map(command.format, keys))
+
+    assert replies[len(before) :] == [reply] * len(keys)
+    assert MB < max(cached) < 40 * MB
 
 
 @pytest.mark.parametrize(

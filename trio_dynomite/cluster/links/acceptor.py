@@ -72,9 +72,9 @@ class Acceptor:
     _results: list[Result] = field(factory=list)
     _answers: list[AnswerEntry] = field(factory=list)
     unsent: int = field(default=0, init=False)
-    """Bytes of both and of their effects, plus the output that was unsent when the last requests arrived."""
+    """Bytes that their requests have made, plus the output that was unsent when the last requests arrived."""
     unanswered: int = field(default=0, init=False)
-    """Bytes of the replies and effects of requests that have run, and still wait for other replicas."""
+    """Bytes that requests have made which still wait for other replicas."""
 
     def write(self, message: Message) -> None:
         """Send a message, unless the connection has ended."""

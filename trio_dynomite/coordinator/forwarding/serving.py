@@ -25,7 +25,6 @@ from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.coordinator.requests.request import NOBODY, Request
 from trio_dynomite.coordinator.requests.request_id import RECORDS_BYTES, RequestId
 from trio_dynomite.coordinator.routing.levels import UNREACHABLE
-from trio_dynomite.data.effect import bytes_of
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.protocol.replies import error
@@ -51,8 +50,8 @@ _JUST_MS = 250
 _OVERTAKEN_S = 0.1
 """How long after a peer has reported its ring requests may arrive that it routed by the one before."""
 _CROWDED_BYTES = RECORDS_BYTES // 4
-"""With more replies and effects under way for a peer, its requests are returned (`requests/postponed.py`).
-Each is copied several times, and the replicas must keep the replies of writes until they have arrived."""
+"""With more replies, effects and loaded records under way for a peer, its requests are returned
+(`requests/postponed.py`). Each is copied several times, and replicas must keep the replies of writes."""
 _POSTPONES = int(Ability.POSTPONES)
 
 
@@ -73,9 +72,13 @@ class Served(Answer, eq=False):
 
     def weigh(self, size: int) -> None:
         """Count the bytes that it has made beyond those of its requests, which their sender limits."""
-        if size > self.size and not self.is_answered:
+        if size <= self.size:
+            return
+        if self.is_answered:
+            self.acceptor.unsent += size - self.size
+        else:
             self.acceptor.unanswered += size - self.size
-            self.size = size
+        self.size = size
 
     def done(self, reply: Any) -> None:
         """Answer the group's only request. None: nothing was done, because this node cannot serve it."""
@@ -105,7 +108,7 @@ class Served(Answer, eq=False):
         acceptor, self.is_answered = self.acceptor, True
         if self.size:
             acceptor.unanswered -= self.size
-            acceptor.unsent += max(self.size - size_of(replies or []), 0)  # at DC_ONE, its effects are unsent
+            acceptor.unsent += max(self.size - size_of(replies or []), 0)  # the turn still holds the rest
         acceptor.writing.discard(self)
         acceptor.answer(self.number, replies, clock)
 
@@ -199,14 +202,13 @@ class Serving:
             is_near = options[0] is not _EACH or len(requests) > 1
             return is_near and self._read_in_core(bundles, replica_set, answer, options, requests)
         need, before, replies = replica_set.acks[options[1]], answer.acceptor.clock.last, type(requests)()
-        effects = replica_set.batch.effects
-        effect_bytes = bytes_of(effects)
+        grown = bundles.core.grown
         if replica_set.is_ready and need >= 0:
             bundles.core.run_group(replica_set.native, requests, replies, options[2], need)
         if not replies:
             return False
         answer.made(before)
-        made = replies.size + bytes_of(effects) - effect_bytes
+        made = replies.size + bundles.core.grown - grown
         answer.weigh(made - requests.size)
         if answer.request_id is not None:
             answer.request_id.record(replica_set.batch, replies)
@@ -234,9 +236,10 @@ class Serving:
         requests: PackedList,
     ) -> bool:
         may_return = bool(answer.again) and not answer.lane and len(requests) > 1
-        before = self.load.waiting_bytes  # it grows by the replies that wait for a comparison
+        # The load grows by the replies that wait for a comparison.
+        before = self.load.waiting_bytes + bundles.core.grown
         is_served = bundles.serve_reads(replica_set, options, requests, answer, may_return=may_return)
-        answer.weigh(self.load.waiting_bytes - before - requests.size)
+        answer.weigh(self.load.waiting_bytes + bundles.core.grown - before - requests.size)
         return is_served
 
     def _is_untimely(self, peer: Peer, group: GroupEntry) -> bool:
