@@ -293,6 +293,8 @@ class Keyspace(Protocol):
 
     string_max: int
     """Bytes of the longest string that a command may make."""
+    reply_max: int
+    """Bytes of the longest reply with several values."""
 
     scripts: Any
     """The node's script host."""

@@ -11,6 +11,7 @@ from itertools import chain
 from typing import Any
 
 from trio_dynomite.commands.keyspace import Keyspace, Pages
+from trio_dynomite.commands.repeats import gathered
 
 LONG = 10_000
 """A reply with more elements is long."""
@@ -31,7 +32,7 @@ def long_reply(ks: Keyspace, take: Callable[[], Pieces]) -> bytes:
     """Return the reply that these pieces make. Raises LongReply."""
     if ks.may_slice:
         raise LongReply(take)
-    return b"".join(take()[1])
+    return b"".join(gathered(take()[1], ks.reply_max))
 
 
 def long_array(

@@ -6,8 +6,8 @@ counts that here, before it builds a reply or writes. The count depends only on 
 request fails on every node or on none.
 """
 
-from collections.abc import Callable, Hashable, Sequence
-from typing import Protocol
+from collections.abc import Callable, Hashable, Iterable, Sequence
+from typing import Any, Protocol
 
 from attrs import define, field
 
@@ -23,6 +23,18 @@ UNCOUNTED = 16 << 20
 """The native core counts nothing, so it leaves a request to Python when the reply has so many bytes."""
 TOO_OFTEN = f"ERR a request can repeat {REPEATED_MAX >> 20} MB of values, and this one needs more"
 TOO_LONG = "ERR the reply is too long for the memory of the node: read less at a time"
+TOO_LARGE = "ERR the transaction is too large for the memory of the node, and has written nothing: divide it"
+
+
+def gathered[Value](values: Iterable[Value], most: int, size: Callable[[Any], int] = len) -> list[Value]:
+    """Return the values for a reply. Raises CommandError as soon as they exceed `most` bytes."""
+    kept, total = [], 0
+    for value in values:
+        total += size(value)
+        if total > most:
+            raise CommandError(TOO_LONG)
+        kept.append(value)
+    return kept
 
 
 class Drawable[Element](Protocol):

@@ -1,9 +1,9 @@
 """Bound what the replies of a transaction repeat (`repeats.py`).
 
-Most transactions cannot be undone, and the size of a reply is known only when its command has run. But the
-same read gives the same reply until something is written, so it is refused before it runs again if that would
-exceed the limit. Like any error of a command, that does not stop the others. So nothing may be refused that
-the client has not got yet: a later command could delete it.
+The size of a reply is known only when its command has run. But the same read gives the same reply until
+something is written, so it is refused before it runs again if that would exceed the limit. Like any error of
+a command, that does not stop the others. So nothing may be refused that the client has not got yet: a later
+command could delete it.
 """
 
 from typing import Protocol
@@ -14,8 +14,6 @@ from trio_dynomite.commands.repeats import REPEATED_MAX, SHORT, TOO_OFTEN, Repea
 from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.protocol.replies import error
 
-FEW_READS = 16
-"""A transaction with more reads and a write runs with an undo, so that it can still be refused whole."""
 _REFUSAL = error(TOO_OFTEN)
 
 

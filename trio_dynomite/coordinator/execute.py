@@ -119,18 +119,22 @@ class Executor:
                     keyspace.expire_if_due(key, keyspace.now_ms)
             if keyspace.store.may_forget and spec.write and replica_set is not None and not _only_calls(spec):
                 keyspace.evict_lost(spec.keys(args))
-            effects = keyspace.effects
-            effect_bytes, cached_bytes = bytes_of(effects), keyspace.store.cached_bytes
-            reply = spec.handler(keyspace, args)  # type: ignore[misc]
-            if not self._is_nested:
-                loaded = keyspace.store.cached_bytes - cached_bytes  # no record leaves before the turn ends
-                self.made += len(reply) + max(bytes_of(effects) - effect_bytes, loaded)
+            reply = spec.handler(keyspace, args) if self._is_nested else self._counted(spec, args)  # type: ignore[misc]
             return self.unless_too_long(spec, reply) if len(reply) > UNCOUNTED else reply
         except Exception as error:
             return self.failed(spec, error, args)
         finally:
             if not (self._is_nested or self.is_in_transaction):
                 self.keep_time()
+
+    def _counted(self, spec: CommandSpec, args: list[bytes]) -> bytes:
+        """Run a request, and add its cost to `made`."""
+        keyspace, effects = self.keyspace, self.keyspace.effects
+        effect_bytes, cached_bytes = bytes_of(effects), keyspace.store.cached_bytes
+        reply = spec.handler(keyspace, args)  # type: ignore[misc]
+        loaded = keyspace.store.cached_bytes - cached_bytes
+        self.made += len(reply) + max(bytes_of(effects) - effect_bytes, loaded)
+        return reply
 
     def unless_too_long(self, spec: CommandSpec, reply: bytes) -> bytes:
         """Return a reply, unless the node lacks the memory to send it. A write is done, so its reply goes. So

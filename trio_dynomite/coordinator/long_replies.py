@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from attrs import define, field
 
 from trio_dynomite.commands.repeats import TOO_LONG
+from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol import replies
 
 if TYPE_CHECKING:
@@ -51,7 +52,7 @@ class LongReplies:
             self._encoded.write(next(pieces))
         except StopIteration:
             self._answer(self._encoded.getvalue())
-        except MemoryError:
+        except CommandError, MemoryError:
             self._answer(replies.error(TOO_LONG))
         except Exception as error:
             self._answer(self.on_bug("a long reply", error))

@@ -53,6 +53,7 @@ _PART_SHIFT = PLACE_BITS - PART_BITS
 _MADE_WEIGHT = 0x9E3779B97F4A7C15
 _SMALL = 128
 """Up to this number of elements, an iteration or a random choice examines all of them."""
+_SMALL_BYTES = 4 << 20
 _CELLS_AN_ELEMENT = 10
 """Cells at which a step of an iteration looks for each element that is wanted: many may be tombstones."""
 _TRIES = 64
@@ -272,15 +273,16 @@ class Cells:
     def scan(self, cursor: int, count: int) -> tuple[int, list[Element]]:
         """Return about `count` elements from `cursor` on, and the next cursor; a small body is returned
         whole."""
-        if not cursor and self.live <= _SMALL:
+        if not cursor and self.live <= _SMALL and self.content_size() <= _SMALL_BYTES:
             return 0, self.listed()
         found: list[Element] = []
         most = _CELLS_AN_ELEMENT * count
         while True:
-            cursor, page = self.cells.page(cursor, count - len(found), living=True)
+            wanted = count - len(found)
+            cursor, page = self.cells.page(cursor, wanted, living=True)
             found += [(element, cell) for element, cell in page if cell[VALUE] is not None]
             most -= len(page)
-            if not cursor or len(found) >= count or most <= 0:
+            if not cursor or len(found) >= count or most <= 0 or len(page) < wanted:
                 return cursor, found
 
     def on(self, containers: Containers) -> PythonCells:

@@ -2,12 +2,17 @@
 
 Strings without an expiry time, their tombstones and small collections of cells are encoded and decoded here.
 Everything else is left to the book (`storage/rocksdb/records.py`). The journal's entries are encoded here, too.
+
+Records leave at the end of a turn, so a command that reads a body twice gets the same object. But one command can
+name more long values than the memory has room for. So a full cache keeps only the last few that it has not changed.
 """
 
 cimport cython
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
 from libc.stdint cimport int64_t, uint8_t, uint32_t, uint64_t
 from libc.string cimport memcpy
+
+from trio_dynomite.data.long_string import LONG
 
 from trio_dynomite.native.body cimport SORTED_SET, Body, dead_count, due_ms, live_count, size_of
 from trio_dynomite.native.cell cimport is_before, read_stamp, write_stamp
@@ -34,6 +39,9 @@ cdef enum:  # as in `storage/rocksdb/summaries.py`
 
 cdef enum:
     RECORD_BYTES = 250  # of a tuple with its timestamp, its entry and the head of its body
+    PASSING_MAX = 4  # a native function points to at most two entries
+
+cdef Py_ssize_t _LONG = LONG
 
 
 cdef bytes _name_of(int slot, const uint8_t* key, size_t size):
@@ -69,12 +77,14 @@ cdef class Cache(Clocked):
     cdef object book, journal
     cdef dict notes
     cdef list changed
+    cdef list passing  # the long values that were read last, while the cache was full
     cdef size_t packed_max, elements_max
     cdef Stamp newest  # of the records that were encoded here
 
     def __init__(self, Table table not None, book, int64_t bytes_max) -> None:
         super().__init__(table, bytes_max)
         self.book, self.journal, self.notes, self.changed = book, book.journal, book.notes, []
+        self.passing = []
         self.packed_max, self.elements_max = book.packed_max, book.elements_max
 
     @property
@@ -133,7 +143,22 @@ cdef class Cache(Clocked):
             is_cells = size >= BODY_AT and at[0] == c"p" and IS_FILLED <= at[1] <= IS_FILLED + SORTED_SET
             entry = self._keep(name, (is_cells and self._cells_in(at, size)) or self.book.loaded(name, data))
         entry.listed = WAS_USED | self._state_of(entry)
+        if size > _LONG and at[0] != c"p" and self.table.used > 2 * self.bytes_max:
+            self._pass(name)
         return 0
+
+    cdef int _pass(self, bytes name) except -1:
+        self.passing.append(name)
+        if len(self.passing) > PASSING_MAX:
+            name = self.passing.pop(0)
+            entry = self._held(name)
+            if entry != NULL and not entry.listed & IS_CHANGED and self.lets_go(_slot_in(name), entry):
+                self.table.forget(_slot_in(name), <const uint8_t*>name + KEY_AT, len(name) - KEY_AT)
+        return 0
+
+    def trim(self, int64_t taken=0) -> None:
+        self.passing.clear()
+        Clocked.trim(self, taken)
 
     cdef tuple _cells_in(self, const uint8_t* data, size_t size):
         """Decode a small collection, unless the book must know when its fields expire."""
@@ -144,6 +169,8 @@ cdef class Cache(Clocked):
     def keep(self, bytes name not None, tuple record) -> None:
         self.get(name)
         self._keep(name, record)
+        if self.passing:  # the disk may not have this one
+            self.passing = [one for one in self.passing if one != name]
 
     cdef Entry* _keep(self, bytes name, tuple record) except NULL:
         cdef Entry* entry = self._held(name)

@@ -8,8 +8,8 @@ Native functions work on a copy of the node's clock. `to_python` gives the clock
 cimport cython
 from libc.stdint cimport int64_t, uint8_t, uint64_t
 
-from trio_dynomite.commands.repeats import TOO_LONG, UNCOUNTED
-from trio_dynomite.commands.transaction_replies import FEW_READS, TransactionReplies
+from trio_dynomite.commands.repeats import TOO_LARGE, UNCOUNTED
+from trio_dynomite.commands.transaction_replies import TransactionReplies
 from trio_dynomite.data.record import COUNTS
 from trio_dynomite.protocol.replies import error as error_reply
 
@@ -28,8 +28,8 @@ from trio_dynomite.native.server_cache cimport ServerCache
 from trio_dynomite.native.table cimport IRREGULAR, TRANSACTION, Command
 
 cdef size_t _UNCOUNTED = UNCOUNTED
-cdef int _FEW_READS = FEW_READS
-cdef bytes _TOO_LONG = error_reply(TOO_LONG)
+cdef size_t _ELEMENTS_BYTES = 1 << 20  # what a command is expected to take of a large collection
+cdef bytes _TOO_LARGE = error_reply(TOO_LARGE)
 
 
 @cython.final
@@ -182,7 +182,7 @@ cdef class Runner:
                     raise RuntimeError("a transaction has changed since it was checked")
                 if replies is not None and not has_written and out.size - start > self.host.reply_max:
                     out.size = start
-                    add(out, <const char*>_TOO_LONG, len(_TOO_LONG))
+                    add(out, <const char*>_TOO_LARGE, len(_TOO_LARGE))
                     break
                 has_written |= (<Command>one.command).writes
                 if replies is not None:
@@ -345,42 +345,43 @@ cdef int _run_counted(
 
 
 cdef bint _needs_undo(Runner runner, Request* request) except -1:
-    """Whether a transaction has a write, and many reads of values that may be too long. Only Python can undo it."""
+    """Whether a transaction has a write, and names values that may be too large. Only Python can undo it."""
     cdef Packed data
     cdef Request one
-    cdef int count = open_transaction(request, &data), reads = 0
+    cdef bint writes = False
     cdef size_t size = 0
-    if count <= _FEW_READS:
-        return False
-    for _ in range(count):
-        if read_packed(&data, &one) and not runner.placer.commands.find(&one).writes:
-            reads += 1
-    if not _FEW_READS < reads < count:
-        return False
-    open_transaction(request, &data)
-    while size <= _UNCOUNTED and read_packed(&data, &one):
-        if runner.placer.place(None, &one) is not None and not (<Command>one.command).writes:
+    for _ in range(open_transaction(request, &data)):
+        if read_packed(&data, &one) and runner.placer.place(None, &one) is not None:
+            writes |= (<Command>one.command).writes
             size += _bytes_named(runner, &one)
-    return size > _UNCOUNTED
+    return writes and size > _UNCOUNTED
 
 
 cdef size_t _bytes_named(Runner runner, Request* request) except? 0:
-    """Return the bytes of the values of a placed request's keys. Only the core knows them without the disk."""
-    cdef Place place
+    """Estimate what a placed request takes of its values. Only the core knows them without the disk."""
+    cdef Place place = Place(request.slot, 0)
     cdef Entry* entry
     cdef size_t size = 0
     cdef int at = request.first
     while at <= request.last:
-        runner.placer.ring.locate(request.args[at], request.sizes[at], &place)
+        if at > request.first:
+            runner.placer.ring.locate(request.args[at], request.sizes[at], &place)
         entry = runner.keyspace.table.held(place.slot, request.args[at], request.sizes[at])
         if entry == NULL:
-            size += 0 if runner.keyspace.table.source is None else _UNCOUNTED
+            size += 0 if runner.keyspace.table.source is None else _ELEMENTS_BYTES
         elif entry.form & IS_OBJECT:
-            size += getattr(runner.keyspace.table.record(entry)[COUNTS], "core_size", 0) or _UNCOUNTED
+            size += _bytes_taken((<Command>request.command).spec, runner.keyspace.table.record(entry)[COUNTS])
         else:
             size += entry.value_size
         at += request.step
     return size
+
+
+cdef size_t _bytes_taken(spec, body) except? 0:
+    if spec.has_one_key and "denyoom" in spec.flags:  # it only adds
+        return 0
+    cdef size_t size = getattr(body, "core_size", 0) or _UNCOUNTED // 2
+    return size if spec.may_slice else min(size, _ELEMENTS_BYTES)
 
 
 cdef inline int64_t _bytes_of(Effects effects) noexcept:

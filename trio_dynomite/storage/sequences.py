@@ -9,6 +9,7 @@ from itertools import islice
 from typing import Any
 
 from trio_dynomite.commands.keyspace import PAGE, Pages, in_pages
+from trio_dynomite.commands.repeats import UNCOUNTED
 from trio_dynomite.data.containers import is_on_disk
 from trio_dynomite.data.effect import PATCH, WHOLE
 from trio_dynomite.data.record import COUNTS, EXPIRES, STAMP, VALUE, with_body
@@ -77,7 +78,10 @@ class ListView:
         return backwards
 
     def slice(self, start: int, stop: int) -> list[bytes]:
-        """Return the elements start..stop-1."""
+        """Return the elements start..stop-1. Raises CommandError if a disk has more than a reply may have."""
+        if is_on_disk(self._body):
+            elements: list[bytes] = self._body.items.slice(start, stop, self._ks.reply_max)
+            return elements
         return self._body.slice(start, stop)
 
     def pages(self, start: int, stop: int) -> Pages:
@@ -104,8 +108,12 @@ class ListView:
             self._change(operation)
 
     def pop(self, count: int, *, left: bool) -> list[bytes]:
-        """Remove and return elements from one end."""
-        if count < len(self):
+        """Remove and return elements from one end. If that raises CommandError, it has taken none."""
+        size = len(self)
+        if count > 1 and size and len(self[0 if left else -1]) * count > UNCOUNTED:
+            start = 0 if left else max(size - count, 0)
+            self.slice(start, start + count)
+        if count < size:
             taken: list[bytes] = self._change([b"pop", int(left), count])
             return taken
         everything = list(self) if left else list(reversed(self))

@@ -262,6 +262,11 @@ class Store(Listing):
         """The memory of the records that a store on a disk has at hand."""
         return 0
 
+    @property
+    def loaded_bytes(self) -> int:
+        """The bytes of all records that turns have read from a disk so far."""
+        return 0
+
     def figures(self) -> dict[str, object]:
         """Return the engine's fields for INFO."""
         return {}

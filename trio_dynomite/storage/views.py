@@ -12,6 +12,7 @@ from typing import Any
 
 from trio_dynomite.commands.keyspace import PAGE, Pages, Pair, Scored, in_pages
 from trio_dynomite.commands.numeric import INT64_MAX, INT64_MIN, parse_int64
+from trio_dynomite.commands.repeats import gathered
 from trio_dynomite.data import elements
 from trio_dynomite.data.cells import HASH, SET, SORTED_SET, Cells, PythonCells, cells_of, drawn_from, score_of
 from trio_dynomite.data.containers import is_on_disk
@@ -161,11 +162,13 @@ class HashView(CellsView):
 
     def items(self) -> Iterable[Pair]:
         """Every field and value."""
-        return [(field, text(cell)) for field, cell in self._body.items()]
+        pairs = ((field, text(cell)) for field, cell in self._body.items())
+        return pairs if is_on_disk(self._body) else [*pairs]
 
     def encoded(self, resp: int) -> bytes:
         """The same as a reply."""
-        return bulk_mapping(self._body.texts(), resp)
+        portions = gathered(self._body.texts(), self._ks.reply_max, lambda texts: sum(map(len, texts)))
+        return bulk_mapping(portions, resp)
 
     def pages(self) -> Pages:
         """The same in pages."""

@@ -18,6 +18,7 @@ class Writer(Protocol):
     origin: int
     effects: Flat | None
     replaced: dict[bytes, Replaced] | None
+    reply_max: int
     rng: Chance
 
     @property

@@ -2,10 +2,11 @@
 
 import pytest
 
-from trio_dynomite.commands.repeats import TOO_LONG
+from trio_dynomite.commands.repeats import TOO_LARGE, TOO_LONG
 from trio_dynomite.node import memory_limits
 from trio_dynomite.testing.sim_cluster import SimCluster
 
+pytestmark = pytest.mark.slow
 MB, GB = 1 << 20, 1 << 30
 
 
@@ -62,7 +63,7 @@ def test_transaction_with_too_long_replies_is_refused_whole(
     client, reads = cluster.connect(node), [f"GET {{t}}{number}" for number in range(20)]
     client.pipeline(f"SELECT {database}", *[["SET", f"{{t}}{number}", value] for number in range(20)])
 
-    assert client.pipeline("MULTI", *reads, "INCR {t}n", "EXEC")[-1] == TOO_LONG
+    assert client.pipeline("MULTI", *reads, "INCR {t}n", "EXEC")[-1] == TOO_LARGE
     writes = [
         "INCR {t}n",
         "APPEND {t}0 x",
@@ -73,9 +74,97 @@ def test_transaction_with_too_long_replies_is_refused_whole(
     ]
     checks = ["GET {t}n", "STRLEN {t}0", "EXISTS {t}19", "HGET {t}h f", "LRANGE {t}l 0 -1", "TTL {t}1"]
     client.pipeline("HSET {t}h f old", "RPUSH {t}l old")
-    assert client.pipeline("MULTI", *writes, *reads, "EXEC")[-1] == TOO_LONG
+    assert client.pipeline("MULTI", *writes, *reads, "EXEC")[-1] == TOO_LARGE
     assert client.pipeline(*checks) == [None, MB, 1, "old", ["old"], -1]
     assert client.pipeline("MULTI", *writes, *reads[1:18], "EXEC")[-1][len(writes) :] == [value] * 17
     assert client.pipeline(*checks) == ["1", MB + 1, 0, "new", ["old", "new"], 99]
     cluster.wait(0.5)
     assert not cluster.differences()
+
+
+def _small_cluster(storage: str = "rocksdb") -> SimCluster:
+    cluster = SimCluster.started("a1 b1 c1", storage=storage, has_core=True)
+    for name in ("a1", "b1", "c1"):
+        cluster._node(name).raw.coordinator.keyspace.reply_max = 18 * MB
+    return cluster
+
+
+@pytest.mark.parametrize(
+    ("storage", "take"),
+    [("memory", "GETDEL {t}%d"), ("rocksdb", "GETEX {t}%d EX 99"), ("rocksdb", "LPOP {t}l")],
+)
+def test_transaction_whose_writes_return_too_much_is_refused_whole(storage: str, take: str) -> None:
+    cluster, value = _small_cluster(storage), "x" * MB
+    client = cluster.connect("b1")
+    for number in range(20):
+        client.pipeline(["SET", f"{{t}}{number}", value], ["RPUSH", "{t}l", value])
+    takes = [take.replace("%d", str(number)) for number in range(20)]
+
+    assert client.pipeline("MULTI", *takes, "EXEC")[-1] == TOO_LARGE
+    assert client.pipeline("TTL {t}0", "LLEN {t}l") == [-1, 20]
+    assert len(client.pipeline("MULTI", *takes[:17], "EXEC")[-1]) == 17
+    cluster.wait(0.5)
+    assert not cluster.differences()
+
+
+def _loaded_by(cluster: SimCluster, request: str | list[str]) -> tuple[object, int]:
+    """Return a reply, and the most bytes that a cache has had meanwhile."""
+    most = [0]
+    for name in ("a1", "b1", "c1"):
+        book = cluster._node(name).raw.coordinator.store._book
+
+        def stored(name: bytes, book=book, read=book.stored) -> bytes | None:
+            most[0] = max(most[0], book.cache.used)
+            return read(name)
+
+        book.stored = stored
+    return cluster.ask("a1", request), most[0]
+
+
+@pytest.mark.parametrize("command", ["EXISTS", "TOUCH", "DEL"])
+def test_command_on_many_large_strings_holds_few_of_them(command: str) -> None:
+    count = 200
+    cluster, keys = _small_cluster(), [f"{{t}}{number}" for number in range(count)]
+    for key in keys:
+        cluster.ask("a1", ["SET", key, "x" * 100_000, "EX", "999"])
+    reply, most = _loaded_by(cluster, [command, *keys])
+    assert reply == count
+    assert 0 < most < 10 * MB
+    assert cluster.ask("b1", ["EXISTS", *keys]) == (0 if command == "DEL" else count)
+    cluster.wait(0.5)
+    assert not cluster.differences()
+
+
+def test_transaction_that_changes_too_many_large_strings_on_a_disk_is_refused_whole() -> None:
+    cluster, keys = _small_cluster(), [f"{{t}}{number}" for number in range(30)]
+    client = cluster.connect("a1")
+    for key in keys:
+        client.pipeline(["SET", key, "x" * MB])
+    assert client.pipeline("MULTI", *[f"EXPIRE {key} 99" for key in keys], "EXEC")[-1] == TOO_LARGE
+    assert client.pipeline(*[f"TTL {key}" for key in keys]) == [-1] * 30
+
+
+def test_few_large_elements_on_a_disk_are_refused_or_come_in_parts() -> None:
+    cluster, value = _small_cluster(), "x" * MB
+    for number in range(20):
+        cluster.ask(
+            "a1", ["RPUSH", "l", value], ["HSET", "h", str(number), value], ["XADD", "s", "*", "f", value]
+        )
+    cluster.ask("a1", "XGROUP CREATE s g 0")
+
+    for refused in ("LRANGE l 0 -1", "LPOP l 20", "RPOP l 19", "HVALS h", "HGETALL h", "XRANGE s - +"):
+        assert cluster.ask("a1", refused) == TOO_LONG
+    assert cluster.ask("a1", "LLEN l") == len(cluster.ask("a1", "HKEYS h")) == 20
+    assert cluster.ask("a1", "LPOP l 17") == [value] * 17
+
+    cursor, pages = None, []
+    while cursor != "0":
+        cursor, page = cluster.ask("a1", f"HSCAN h {cursor or 0} COUNT 1000")
+        pages.append(page[::2])
+    assert max(map(len, pages)) <= 5
+    assert sorted(int(field) for page in pages for field in page) == [*range(20)]
+
+    def delivered(after: str) -> int:
+        return len(cluster.ask("a1", f"XREADGROUP GROUP g c STREAMS s {after}")[0][1])
+
+    assert [delivered(">"), delivered(">"), delivered("0")] == [18, 2, 18]

@@ -36,7 +36,7 @@ from trio_dynomite.commands.keyspace import Keyspace, delete_key
 from trio_dynomite.commands.long_replies import LONG, long_reply
 from trio_dynomite.commands.numeric import INT64_MAX, integer_argument
 from trio_dynomite.commands.refusals import STRINGS_ONLY, SYNTAX, check_size
-from trio_dynomite.commands.repeats import ELEMENT_BYTES, Repeats
+from trio_dynomite.commands.repeats import ELEMENT_BYTES, TOO_LONG, Repeats
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import NULL, OK, bulk
 
@@ -72,7 +72,9 @@ def dump(ks: Keyspace, args: list[bytes]) -> bytes:
         payload = ks.opaque(key, kind) or b""
         return bulk(DATA_TYPES[kind].converted(payload) if kind in DATA_TYPES else payload)
     length, take = _DUMPS[kind](ks, key)
-    return long_reply(ks, lambda: (length, _reply(take()))) if length > LONG else b"".join(_reply(take()))
+    if length > LONG:
+        return long_reply(ks, lambda: (length, _reply(take(), ks.reply_max)))
+    return b"".join(_reply(take(), ks.reply_max))
 
 
 def payload_of(ks: Keyspace, key: bytes) -> bytes | None:
@@ -97,12 +99,15 @@ def _dump_string(value: bytes) -> Dumped:
     return STRING, iter([string_bytes(value)])
 
 
-def _reply(dumped: Dumped) -> Iterator[bytes]:
-    pieces = []
+def _reply(dumped: Dumped, most: int) -> Iterator[bytes]:
+    pieces, size = [], 0
     for piece in _sealed_pieces(*dumped):
         pieces.append(piece)
+        size += len(piece)
+        if size > most:
+            raise CommandError(TOO_LONG)
         yield b""  # the size comes first
-    yield b"$%d\r\n" % sum(map(len, pieces))
+    yield b"$%d\r\n" % size
     yield from filter(None, pieces)
     yield b"\r\n"
 

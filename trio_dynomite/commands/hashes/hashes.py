@@ -3,12 +3,15 @@
 HSET and HGET are as hot as SET and GET, so a single field takes the shortest path.
 """
 
+from operator import itemgetter
+
 from trio_dynomite.commands import long_double
 from trio_dynomite.commands.keyspace import Keyspace, removed
 from trio_dynomite.commands.long_replies import LONG, long_array
 from trio_dynomite.commands.numeric import integer_argument
 from trio_dynomite.commands.options import draws_and_flag
 from trio_dynomite.commands.refusals import wrong_arity
+from trio_dynomite.commands.repeats import gathered
 from trio_dynomite.commands.scan_options import EMPTY_PAGE, cursor_argument, page, scan_options
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import (
@@ -120,7 +123,7 @@ def _column(ks: Keyspace, key: bytes, at: int) -> bytes:
     view = ks.hash_at(key)
     if view.span() > LONG:
         return long_array(ks, view.pages, lambda texts: bulks(texts[at::2]))
-    return bulk_array([pair[at] for pair in view.items()])
+    return bulk_array(gathered(map(itemgetter(at), view.items()), ks.reply_max))
 
 
 def hincrby(ks: Keyspace, args: list[bytes]) -> bytes:

@@ -4,6 +4,7 @@ from trio_dynomite.commands.keyspace import Keyspace, Set, removed
 from trio_dynomite.commands.long_replies import LONG, long_array
 from trio_dynomite.commands.numeric import count_argument, draws_argument
 from trio_dynomite.commands.refusals import SYNTAX
+from trio_dynomite.commands.repeats import gathered
 from trio_dynomite.commands.scan_options import EMPTY_PAGE, cursor_argument, page, scan_options
 from trio_dynomite.commands.sets.intsets import is_intset, listed
 from trio_dynomite.errors import CommandError
@@ -42,7 +43,7 @@ def smembers(ks: Keyspace, args: list[bytes]) -> bytes:
     view = ks.set_at(args[1])
     if len(view) > LONG:
         return long_array(ks, view.pages, bulks, mark=b"~" if ks.resp == 3 else b"*")
-    return set_of([bulk(member) for member in listed([*view])], ks.resp)
+    return set_of([bulk(member) for member in listed(gathered(view, ks.reply_max))], ks.resp)
 
 
 def sismember(ks: Keyspace, args: list[bytes]) -> bytes:

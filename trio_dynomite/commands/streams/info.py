@@ -60,7 +60,7 @@ def xinfo_stream(ks: Keyspace, args: list[bytes]) -> bytes:
             facts[name] = NULL[ks.resp] if fields is None else entry_reply(entry_id, fields)
         return _facts(ks.resp, **facts)
     most = count or None
-    facts["entries"] = entries_reply(body, islice(body.entries.irange(), most))
+    facts["entries"] = entries_reply(ks, body, islice(body.entries.irange(), most))
     groups, repeats = sorted(body.groups.items()), ks.repeats()
     facts["groups"] = array([_full_group(body, *named, most, ks.resp, repeats) for named in groups])
     return _facts(ks.resp, **facts)

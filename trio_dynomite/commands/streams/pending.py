@@ -11,7 +11,7 @@ from trio_dynomite.commands.numeric import INT64_MAX, bounded_argument, integer_
 from trio_dynomite.commands.refusals import SYNTAX, quoted
 from trio_dynomite.commands.streams.groups import find_group, see
 from trio_dynomite.commands.streams.ids import end_argument, id_argument, parse_id, spelled, start_argument
-from trio_dynomite.commands.streams.streams import entries_reply, entry_bytes
+from trio_dynomite.commands.streams.streams import entry_bytes, entry_replies
 from trio_dynomite.data.entry_id import encode
 from trio_dynomite.data.stream import StreamBody
 from trio_dynomite.data.stream_groups import Group
@@ -188,7 +188,7 @@ def _idle(text: bytes, command: str) -> int:
 def _claimed_reply(body: StreamBody, ids: list[int], *, justid: bool) -> bytes:
     if justid:
         return bulk_array([spelled(entry_id) for entry_id in ids])
-    return entries_reply(body, ids)
+    return array([*entry_replies(body, ids)])
 
 
 def xautoclaim(ks: Keyspace, args: list[bytes]) -> bytes:

@@ -15,7 +15,7 @@ from trio_dynomite.commands.streams.counters import read_after
 from trio_dynomite.commands.streams.groups import no_group, see
 from trio_dynomite.commands.streams.ids import id_argument, spelled
 from trio_dynomite.commands.streams.read_options import Reading, parse
-from trio_dynomite.commands.streams.streams import entries_reply, entry_bytes, entry_reply
+from trio_dynomite.commands.streams.streams import entries_reply, entry_bytes, entry_replies, entry_reply
 from trio_dynomite.data.databases import key_of
 from trio_dynomite.data.entry_id import ID_MAX, encode
 from trio_dynomite.data.excerpts import Extent, new_entries
@@ -88,7 +88,7 @@ def xread(ks: Keyspace, args: list[bytes]) -> bytes:
         left -= len(ids)
         if left < 0:
             return long_reply(ks, partial(_pieces, ks, asked, reading.count))
-        found.append((key, entries_reply(stream.body, ids)))
+        found.append((key, entries_reply(ks, stream.body, ids)))
     return _answer(ks, reading, found)
 
 
@@ -217,9 +217,20 @@ def _serve(ks: Keyspace, reading: Reading, key: bytes, after: int, *, waits: boo
     if not ids:
         _ask(ks, reading, stream, key, waits=waits)
         return None
-    reply = entries_reply(body, ids)
-    _deliver(ks, reading, stream, key, ids)
-    return reply
+    replies = _first(entry_replies(body, ids), ks.reply_max // len(reading.keys))
+    _deliver(ks, reading, stream, key, ids[: len(replies)])
+    return array(replies)
+
+
+def _first(replies: Iterable[bytes], room: int) -> list[bytes]:
+    """Return the entries until they fill `room`. A refusal would leave a consumer behind for ever."""
+    first = []
+    for reply in replies:
+        first.append(reply)
+        room -= len(reply)
+        if room < 0:
+            break
+    return first
 
 
 def _ask(ks: Keyspace, reading: Reading, stream: Stream, key: bytes, *, waits: bool) -> None:
@@ -256,6 +267,7 @@ def _history(ks: Keyspace, reading: Reading, stream: Stream, after: int) -> byte
     group = body.groups[name]
     own = group.consumers[consumer].pending
     replies, ids, counts = [], [], []
+    room = ks.reply_max // len(reading.keys)
     for entry_id in islice(own.irange(after + 1), reading.count):
         fields = body.entries.get(entry_id)
         if fields is None:
@@ -264,6 +276,9 @@ def _history(ks: Keyspace, reading: Reading, stream: Stream, after: int) -> byte
             replies.append(entry_reply(entry_id, fields))
             ids.append(encode(entry_id))
             counts.append(group.pending[entry_id][2] + 1)
+        room -= len(replies[-1])
+        if room < 0:
+            break
     if ids:
         stream.change(b"claim", name, consumer, ids, ks.now_ms, counts)
     return array(replies)

@@ -4,7 +4,7 @@ A handler decides ids and times and passes them to the stream as explicit operat
 every replica does the same.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from functools import partial
 from itertools import islice, starmap
 
@@ -12,7 +12,7 @@ from trio_dynomite.commands.keyspace import Keyspace
 from trio_dynomite.commands.long_replies import LONG, long_array
 from trio_dynomite.commands.numeric import integer_argument
 from trio_dynomite.commands.refusals import NO_SUCH_KEY, SYNTAX, wrong_arity
-from trio_dynomite.commands.repeats import ELEMENT_BYTES
+from trio_dynomite.commands.repeats import ELEMENT_BYTES, gathered
 from trio_dynomite.commands.streams.ids import (
     end_argument,
     id_argument,
@@ -47,10 +47,14 @@ def entry_reply(entry_id: int, fields: Iterable[bytes]) -> bytes:
     return b"*2\r\n$%d\r\n%b\r\n%b" % (len(name), name, bulk_array(fields))
 
 
-def entries_reply(body: StreamBody, ids: Iterable[int]) -> bytes:
+def entry_replies(body: StreamBody, ids: Iterable[int]) -> Iterator[bytes]:
     """Encode the entries with these ids, all of which exist."""
-    ids = list(ids)
-    return array(list(map(entry_reply, ids, map(body.entries.get, ids), strict=True)))
+    return (entry_reply(entry_id, body.entries.get(entry_id)) for entry_id in ids)
+
+
+def entries_reply(ks: Keyspace, body: StreamBody, ids: Iterable[int]) -> bytes:
+    """The same as an array. Raises CommandError if that is too long."""
+    return array(gathered(entry_replies(body, ids), ks.reply_max))
 
 
 def entry_bytes(body: StreamBody, entry_id: int) -> int:
@@ -126,7 +130,7 @@ def _range(ks: Keyspace, args: list[bytes], start: int, end: int, *, reverse: bo
     ids = body.entries.irange(start, end, (True, True), reverse) if start <= end else ()
     first = list(islice(ids, min(count or LONG + 1, LONG + 1)))
     if len(first) <= LONG:
-        return entries_reply(body, first)
+        return entries_reply(ks, body, first)
     take = partial(stream.pages, start, end, count, reverse=reverse)
     return long_array(ks, take, lambda entries: b"".join(starmap(entry_reply, entries)))
 

@@ -18,11 +18,10 @@ from trio_dynomite.commands.keys.sort_options import sort_keys
 from trio_dynomite.commands.keyspace import BLOCKED
 from trio_dynomite.commands.memcached.specs import MEMCACHED_SPECS
 from trio_dynomite.commands.numeric import parse_int64
-from trio_dynomite.commands.repeats import TOO_LONG, UNCOUNTED
 from trio_dynomite.commands.scripting.declared import uses_declared_keys_only
 from trio_dynomite.commands.spec import CommandSpec, Lua, Routing
 from trio_dynomite.commands.table import TABLE, find, lookup
-from trio_dynomite.commands.transaction_replies import FEW_READS, TransactionReplies
+from trio_dynomite.coordinator.requests.queued import Queued
 from trio_dynomite.coordinator.requests.versions import has_changed, version
 from trio_dynomite.data.databases import name_of
 from trio_dynomite.data.effect import pack_record
@@ -49,7 +48,6 @@ ON_TXN_COORDINATOR = (
     " with the pattern's hash tag (with four racks or more, in EVAL_RO), or call KEYS or SCAN outside"
 )
 CROSS_SLOT = error("CROSSSLOT Keys in request don't hash to the same slot")
-_TOO_LONG = error(TOO_LONG)
 KEYS_MAX = 100_000
 """The most keys that one request may lock."""
 _PASSED_MAX = 10_000
@@ -98,7 +96,8 @@ def _probe(ks: Any, args: list[bytes]) -> bytes:
 
 
 def _with_digest(ks: Any, args: list[bytes]) -> bytes:
-    return integer(ks.store.digests_of([_keys_within(args)])[0]) + _run_all(ks, [args[2:]], may_write=False)
+    digest = ks.store.digests_of([_keys_within(args)])[0]
+    return integer(digest) + Queued(ks, [args[2:]], _spec_of, _run).read()
 
 
 def without_digest(reply: bytes) -> bytes:
@@ -118,7 +117,7 @@ def _in_database(ks: Any, args: list[bytes]) -> bytes:
 
 
 def _keys_within(args: list[bytes]) -> list[bytes]:
-    spec = INTERNAL.get(args[2]) or find(args[2:])
+    spec = _spec_of(args[2:])
     return [] if spec is None else spec.keys(args[2:])
 
 
@@ -148,7 +147,7 @@ def script_of(ks: Any, spec: CommandSpec, args: list[bytes]) -> bytes:
 def is_script(spec: CommandSpec, args: list[bytes]) -> bool:
     """Whether a request is one script, also in wrappers."""
     while spec is AS or spec is IN or spec is TRY or spec is TRY_READING or spec is NEAR:
-        inner = INTERNAL.get(args[2]) or find(args[2:])
+        inner = _spec_of(args[2:])
         if inner is None:
             return False
         spec, args = inner, args[2:]
@@ -259,7 +258,7 @@ def contents_of(
         return False, [(spec, args)]
     watched, entries = _decode(args[1])
     commands = [entry for entry in entries if isinstance(entry, list)]
-    return bool(watched), [(INTERNAL.get(entry[0]) or find(entry), entry) for entry in commands]
+    return bool(watched), [(_spec_of(entry), entry) for entry in commands]
 
 
 def _transaction(ks: Any, args: list[bytes]) -> bytes:
@@ -267,92 +266,16 @@ def _transaction(ks: Any, args: list[bytes]) -> bytes:
     watched, commands = _decode(args[1])
     if any(has_changed(ks, key, seen) for key, seen in watched):
         return NULL_ARRAY[ks.resp]
-    writes = [_may_write(entry) for entry in commands] if len(commands) > FEW_READS else []
-    if not any(writes) or writes.count(False) <= FEW_READS:
-        return _run_all(ks, commands, may_write=True)
-    last, undo, reply = ks.clock.last, Undo(ks), b""
-    try:
-        reply = _run_all(ks, commands, may_write=True, undo=undo)
-    finally:
-        (undo.roll_back if reply is _TOO_LONG else undo.commit)()
-    if reply is _TOO_LONG:
-        ks.clock.last = last  # as in `_try`
-    return reply
+    queued = Queued(ks, commands, _spec_of, _run)
+    return queued.write() if any(map(_may_write, commands)) else queued.read()
 
 
-def _run_all(
-    ks: Any, commands: list[bytes | list[bytes]], *, may_write: bool, undo: Undo | None = None
-) -> bytes:
-    """Return the array of their replies. An entry that is no list is a reply already.
-
-    If these are too long, all are refused together, unless one may have written without an `undo`."""
-
-    def run(entry: bytes | list[bytes]) -> bytes:
-        if isinstance(entry, bytes):
-            return entry
-        if undo is not None and (spec := _spec_of(entry)) is not None and spec.write:
-            undo.keep(spec.keys(entry))
-        return _run(ks, entry)
-
-    native = ks.scripts and ks.scripts.native_calls(ks, may_write)
-    start, done, last_size = native.run_all(ks, commands, run) if native else _run_uncounted(commands, run)
-    if done == len(commands):
-        return start
-    writes = (at for at, entry in enumerate(commands) if undo is None and _may_write(entry))
-    return _run_counted(ks, commands, run, (start, done, last_size), next(writes, len(commands)))
+def _spec_of(args: list[bytes]) -> CommandSpec | None:
+    return INTERNAL.get(args[0]) or find(args)
 
 
-def _run_uncounted(
-    commands: list[bytes | list[bytes]], run: Callable[[bytes | list[bytes]], bytes]
-) -> tuple[bytes, int, int]:
-    """As `run_all` in `native/script_calls.pyx`."""
-    replies, size = [b"*%d\r\n" % len(commands)], 0
-    for entry in commands:
-        if size > UNCOUNTED:
-            break
-        replies.append(run(entry))
-        size += len(replies[-1])
-    return b"".join(replies), len(replies) - 1, len(replies[-1])
-
-
-def _run_counted(
-    ks: Any,
-    commands: list[Any],
-    run: Callable[[bytes | list[bytes]], bytes],
-    uncounted: tuple[bytes, int, int],
-    first_kept: int,
-) -> bytes:
-    """Go on after `_run_uncounted`, and return the whole array.
-
-    All can be refused together until the command at `first_kept` has run."""
-    start, done, last_size = uncounted
-    replies, size, counted = [start], len(start), TransactionReplies(ks)
-    try:
-        if (spec := _spec_of(commands[done - 1])) is not None:
-            counted.note(spec, commands[done - 1], last_size)
-        for at, entry in enumerate(commands[done:], done):
-            if size > ks.reply_max and at <= first_kept:
-                return _TOO_LONG
-            if (spec := _spec_of(entry)) is None:
-                replies.append(run(entry))
-            elif (refusal := counted.refusal(spec, entry)) is not None:
-                replies.append(refusal)
-            else:
-                replies.append(run(entry))
-                counted.note(spec, entry, len(replies[-1]))
-            size += len(replies[-1])
-    finally:
-        counted.close()
-    return b"".join(replies)
-
-
-def _spec_of(entry: bytes | list[bytes]) -> CommandSpec | None:
-    """Return the spec of a transaction's command; None for a reply, or an unknown command."""
-    return None if isinstance(entry, bytes) else INTERNAL.get(entry[0]) or find(entry)
-
-
-def _may_write(entry: Any) -> bool:
-    return (spec := _spec_of(entry)) is not None and not only_reads(spec, entry)
+def _may_write(entry: bytes | list[bytes]) -> bool:
+    return isinstance(entry, list) and (spec := _spec_of(entry)) is not None and not only_reads(spec, entry)
 
 
 def uses_of(requests: Iterable[list[bytes]], database: int = 0) -> Iterator[tuple[bytes, Use]]:
@@ -386,7 +309,7 @@ def may_grow(args: list[bytes]) -> bool:
 
 
 def _run(ks: Any, args: list[bytes], user: bytes | None = None) -> bytes:
-    spec = INTERNAL.get(args[0]) or find(args)
+    spec = _spec_of(args)
     if spec is None or spec.handler is None:
         return error("ERR this command cannot run in a transaction here")
     if ks.reach is not None and leads_to_lock(ks, spec, args):

@@ -16,7 +16,7 @@ from trio_dynomite.data.record import VALUE, Record
 from trio_dynomite.data.uses import ALL, Places
 from trio_dynomite.storage.codec import decode_record, encode_cell, encode_record
 from trio_dynomite.storage.rocksdb.deferred import Pair
-from trio_dynomite.storage.rocksdb.disk import FIRST_CHUNK, Area, Range
+from trio_dynomite.storage.rocksdb.disk import CHUNK_BYTES, FIRST_CHUNK, Area, Range
 from trio_dynomite.storage.rocksdb.order import DiskOrder
 from trio_dynomite.storage.rocksdb.pinned import Pinned
 from trio_dynomite.storage.rocksdb.recent import UNKNOWN
@@ -188,15 +188,17 @@ class DiskCells:
         return cells
 
     def page(self, cursor: int, limit: int, *, living: bool = False) -> Page:
-        """Return at least `limit` elements from `cursor` on, and the next cursor; 0: the end."""
+        """Return at least `limit` elements from `cursor` on, or fewer long ones, and the next cursor; 0: the
+        end."""
         head = len(self._prefix)
         at = head + PLACE_BYTES
         found: list[tuple[bytes, Record]] = []
-        before = b""
+        before, size = b"", 0
         for key, data in self._area.walk(self._edge(cursor), first=limit + 2):
-            if len(found) >= limit and key[head:at] != before:
+            if (len(found) >= limit or size >= CHUNK_BYTES) and key[head:at] != before:
                 return int.from_bytes(key[head:at]), found
             before = key[head:at]
+            size += len(key) + len(data)
             found.append((key[at:], decode_record(data)))
         return 0, found
 

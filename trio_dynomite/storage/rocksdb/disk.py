@@ -43,7 +43,7 @@ _UNKNOWN = b"?"
 """Marks a key without pending changes; compared by identity."""
 _FEW = 64
 """With at most this many pending keys, a walk checks all of them."""
-FIRST_CHUNK, GROWTH, CHUNK_MAX, _CHUNK_BYTES = 64, 4, 2048, 4 << 20
+FIRST_CHUNK, GROWTH, CHUNK_MAX, CHUNK_BYTES = 64, 4, 2048, 4 << 20
 """A read of the database also ends with the value that reaches these bytes."""
 _ENTRY_BYTES, _READ_MAX = 512, 256 << 10
 """If a walk misses RocksDB's cache, it reads so many bytes of the file for each key that it expects, up to a
@@ -297,7 +297,7 @@ class Disk:
                 cursor.seek(lower)
             while (key := cursor.key()) is not None and not (reverse and key < lower):
                 pairs.append((key, value := cursor.value()))
-                if (size := size + len(value)) >= _CHUNK_BYTES or len(pairs) == limit:
+                if (size := size + len(value)) >= CHUNK_BYTES or len(pairs) == limit:
                     return pairs, edge_after(key, reverse), size
                 if reverse:
                     cursor.prev()

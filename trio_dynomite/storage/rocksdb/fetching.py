@@ -32,8 +32,8 @@ from trio_dynomite.storage.rocksdb.ranges import Pace, Ranges
 
 _BATCH_MAX, _LARGE = 256, 64
 """Only a disk that needs no waiting gets large batches."""
-_FIRST, _FIRST_BYTES = 64, 16 << 20
-"""So many of a waiter's records come first. The others follow unless more bytes have come meanwhile."""
+_FIRST, _WAITER_BYTES = 16, 16 << 20
+"""So many of a waiter's records come first. Of the others, as many follow as seem to fit into these bytes."""
 _BATCH_S = 0.002
 """How long a batch should take."""
 _CROWD, _SHARED_MAX = 12, 3
@@ -180,8 +180,8 @@ class Fetcher:
         others, waiter.others = waiter.others, ()
         if not others or self.reader is None or self.disk.error is not None:
             return True
-        are_large = self._filled - waiter.filled_before > _FIRST_BYTES
-        return are_large or self._has_records(waiter, self.cache.missing(others))
+        room = _FIRST * _WAITER_BYTES // (self._filled - waiter.filled_before + 1)
+        return self._has_records(waiter, self.cache.missing(others[:room]))
 
     def _has_entries(self, waiter: _Waiter) -> bool:
         find, waiter.used = waiter.used, None

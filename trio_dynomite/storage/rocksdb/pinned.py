@@ -7,13 +7,12 @@ is the list of the deferred pages.
 from collections.abc import Iterable, Iterator
 from copy import copy
 from heapq import merge
-from itertools import islice
 from operator import itemgetter
 from typing import Any
 
 from trio_dynomite.errors import UnreadableError
 from trio_dynomite.storage.rocksdb.deferred import Change, Pair
-from trio_dynomite.storage.rocksdb.disk import Area, Range, options
+from trio_dynomite.storage.rocksdb.disk import CHUNK_BYTES, Area, Range, options
 
 
 def _overlaid(pairs: Iterable[Pair], changes: Iterable[Change], *, reverse: bool) -> Iterator[Pair]:
@@ -44,14 +43,22 @@ class Pinned:
         area.disk.pins.add(self)
 
     def __iter__(self) -> Iterator[list[Pair]]:
-        while wanted := min(self._page, self._left):
-            pairs = [*islice(self._pairs, wanted)]
-            if len(pairs) < wanted:  # the iterator ends without a word at a damaged block
-                raise UnreadableError("a part of a large value cannot be read")
-            self._left -= wanted
+        while self._left:
+            pairs = self._next_page()
+            self._left -= len(pairs)
             if not self._left:
                 self.close()
             yield pairs
+
+    def _next_page(self) -> list[Pair]:
+        pairs, size, wanted = [], 0, min(self._page, self._left)
+        for pair in self._pairs:
+            pairs.append(pair)
+            size += len(pair[0]) + len(pair[1])
+            if len(pairs) == wanted or size >= CHUNK_BYTES:
+                return pairs
+        # The iterator ends without a word at a damaged block.
+        raise UnreadableError("a part of a large value cannot be read")
 
     def close(self) -> None:
         """Let go of the database."""

@@ -99,7 +99,7 @@ class Book:
         disk.recent.bytes_max = disk.sparse.bytes_max = cache_bytes // _CELLS_SHARE
         self.replaced: dict[int, Any] | None = None
         """The bodies that `drop` has kept, by their `id`; None: it keeps none."""
-        self.writes = 0
+        self.writes = self.loaded_bytes = 0
         """As in `Store`."""
         self.recount: Recounting | None = None
         """Gets the written keys of its slot."""
@@ -109,7 +109,9 @@ class Book:
     def stored(self, name: bytes) -> bytes | None:
         """As in `Owner`."""
         self.fetcher.wanted.pop(name, None)
-        return self.headers.get(name)
+        data = self.headers.get(name)
+        self.loaded_bytes += len(data or b"")
+        return data
 
     def loaded(self, name: bytes, data: bytes) -> Record:
         """As in `Owner`."""

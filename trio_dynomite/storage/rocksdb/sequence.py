@@ -9,6 +9,7 @@ adding at an end writes one key, an index is found directly, and an insertion mo
 from collections.abc import Iterable, Iterator
 from operator import itemgetter
 
+from trio_dynomite.commands.repeats import gathered
 from trio_dynomite.data.sequence import are_removed_singly
 from trio_dynomite.data.uses import Pop, Search, Span
 from trio_dynomite.storage.rocksdb.disk import CHUNK_MAX, FIRST_CHUNK, GROWTH, Area, Range
@@ -23,7 +24,9 @@ _CHUNK = 256
 _AHEAD_MAX = 1024
 """The most elements that are fetched for a use."""
 _AHEAD_BYTES = 16 << 20
-"""The most that is fetched for pops that wait behind others."""
+"""The most that is fetched for pops."""
+_GUESSED_BYTES = 1 << 20
+"""Of an element, until one was added or taken."""
 _NEAR_BYTES, _KEY_BYTES = BLOCK_BYTES // 2, 30
 
 
@@ -111,8 +114,8 @@ class DiskSequence:
         Some of those never run, so their count begins again now and then."""
         count, awaited = max(0, min(pop.number, _AHEAD_MAX)), self._awaited[pop.is_left] % _AHEAD_MAX
         self._awaited[pop.is_left] = awaited + count
-        later = range(awaited, awaited + count) if awaited * self._longest <= _AHEAD_BYTES else ()
-        return [*range(min(count, awaited)), *later]
+        most = max(_AHEAD_BYTES // (self._longest or _GUESSED_BYTES), 1)
+        return [*range(min(count, awaited, most)), *range(awaited, min(awaited + count, most))]
 
     def __getitem__(self, index: int) -> bytes:
         element = self._area.get(self._key(self._position(index)))
@@ -132,16 +135,17 @@ class DiskSequence:
             self.pop()
 
     def __iter__(self) -> Iterator[bytes]:
-        return map(itemgetter(1), self._area.walk(self._key(self.head), self._key(self.tail)))
+        return self._walk(self.head, self.tail)
 
     def __reversed__(self) -> Iterator[bytes]:
         for stop in range(self.tail, self.head, -_CHUNK):
             yield from reversed(self._between(max(self.head, stop - _CHUNK), stop))
 
-    def slice(self, start: int, stop: int) -> list[bytes]:
-        """Return the elements start..stop-1."""
+    def slice(self, start: int, stop: int, most: int | None = None) -> list[bytes]:
+        """Return the elements start..stop-1. Raises CommandError if they exceed `most` bytes."""
         read = self._read = range(self.head + start, min(self.head + stop, self.tail))
-        elements = self._between(read.start, read.stop)
+        found = self._walk(read.start, read.stop)
+        elements = [*found] if most is None else gathered(found, most)
         self._stride = 1 + _NEAR_BYTES // (_KEY_BYTES + max(map(len, elements), default=_NEAR_BYTES))
         return elements
 
@@ -151,7 +155,10 @@ class DiskSequence:
         return ([element for _, element in pairs] for pairs in Pinned(self._area, part, page))
 
     def _between(self, first: int, end: int) -> list[bytes]:
-        return [element for _, element in self._area.walk(self._key(first), self._key(end))]
+        return [*self._walk(first, end)]
+
+    def _walk(self, first: int, end: int) -> Iterator[bytes]:
+        return map(itemgetter(1), self._area.walk(self._key(first), self._key(end)))
 
     def extend(self, elements: Iterable[bytes]) -> None:
         """Add elements at the end."""

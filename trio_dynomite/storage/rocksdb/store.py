@@ -438,6 +438,11 @@ class RocksStore(Store):
         """As in `Store`."""
         return self._book.cache.used + self.disk.cells_bytes
 
+    @property
+    def loaded_bytes(self) -> int:
+        """As in `Store`."""
+        return self._book.loaded_bytes
+
     def figures(self) -> dict[str, object]:
         """As in `Store`."""
         own = {
