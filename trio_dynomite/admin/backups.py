@@ -10,7 +10,6 @@ from trio_dynomite.admin.endpoint import Endpoint, Field, post
 from trio_dynomite.admin.permission import has_admin_token
 from trio_dynomite.admin.replies import RefusedError, json_reply
 from trio_dynomite.admin.states import refuse_if_starting
-from trio_dynomite.backup.leading import OLD_VERSION
 from trio_dynomite.cluster.links.link import LOST
 from trio_dynomite.config.backup import destination
 from trio_dynomite.protocol.calls import AskBackups
@@ -55,9 +54,7 @@ async def _led(site: Site, node: str | None, call: AskBackups) -> dict[str, Any]
     if (backups := site.task.backups) is None:
         raise RefusedError(_CONFLICT, "this node makes no backups")
     node = node or backups.leader
-    if (led := await backups.ask(node, call)) is None:
-        raise RefusedError(_CONFLICT, f"{OLD_VERSION}: upgrade {node}")
-    if led is LOST:
+    if (led := await backups.ask(node, call)) is LOST:
         raise RefusedError(_CONFLICT, f"{node[:100]} does not answer")
     return {"leader": node, "destination": led.destination or None, "runs": [*map(asdict, led.runs)]}
 

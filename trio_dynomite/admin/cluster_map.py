@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 _CONFLICT = 409
 _MOVABLE = ("spread", "one rack")
-"""Not "auto": nodes of 0.4.0 could not read such a map."""
+"""Not "auto": only a new cluster begins with that."""
 
 
 async def show(site: Site, request: Request) -> Response:

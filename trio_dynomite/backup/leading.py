@@ -28,7 +28,6 @@ Ask = Callable[[str, NodeCall], Awaitable[Any]]
 """Sends a call to a node, which may be this one. Returns the answer, or LOST."""
 Rack = tuple[str, ...]
 """The names of its nodes."""
-OLD_VERSION = "backups of the cluster need version 0.4.0 on all nodes"
 _RESTORING = (
     "the cluster is not backed up while it is restored. If `restore --cluster` was interrupted, run it again,"
     f" or delete the key {RESTORING.decode()}"
@@ -158,9 +157,7 @@ class Lead:
         answered_s = dict.fromkeys(rack, trio.current_time())
         while waiting := [name for name, state in states.items() if not state.result]:
             for name in waiting:
-                if (answer := await self.ask(name, call)) is None:
-                    raise BackupError(f"{OLD_VERSION}: upgrade {name}")
-                if answer is not LOST:
+                if (answer := await self.ask(name, call)) is not LOST:
                     states[name], answered_s[name] = answer, trio.current_time()
                 elif (
                     name not in serving(self.coordinator)

@@ -71,11 +71,6 @@ def available_ratio(datacenter: Document) -> float:
     return float(min(datacenter["readable_ratio"], datacenter["writable_ratio"]))
 
 
-def load_of(figures: Document) -> Any:
-    """The requests a second of a node or its history, with the forwarded ones, which 0.3.0 leaves out."""
-    return figures.get("load_per_second", figures["requests_per_second"])
-
-
 def knows_no_peers(document: Document) -> bool:
     """Whether it is from a node that has not opened its storage, and so has called no other node."""
     nodes = document.get("nodes", ())

@@ -120,7 +120,7 @@ def ask(asked: Targets, path: str) -> tuple[AdminPort, Any]:
 def _suggest_commands(document: Document, options: Namespace) -> None:
     """Let advice have the user's program, file and ports, which the answering node cannot know."""
     for problem in document.get("problems", ()):
-        if arguments := problem.get("arguments"):  # older nodes have none
+        if arguments := problem.get("arguments"):
             problem["command"] = suggested(options, *arguments)
 
 

@@ -7,7 +7,6 @@ from trio_dynomite.admin import words
 from trio_dynomite.cli._document import (
     Document,
     address,
-    load_of,
     nodes_by_name,
     printable,
     sentence,
@@ -53,7 +52,7 @@ class View(NamedTuple):
 def order(document: Document, view: View) -> list[Document]:
     """The nodes as they are listed: the highest first, and those that are down last."""
     field = SORTS[view.sort][1]
-    nodes = [{**node, "load_per_second": load_of(node)} for node in document["nodes"]]
+    nodes = document["nodes"]
     return sorted(nodes, key=lambda node: (sign(node) == DOWN, -(node[field] or 0)))
 
 
@@ -170,11 +169,11 @@ def _cells(node: Document, document: Document, view: View) -> list[Cell]:
     if mark == DOWN:
         said = state_since(node, document["time"])
         return [*start, Cell(words.UNKNOWN), Cell(said, "bad"), *[Cell("")] * 4]
-    most = max([max(_known(load_of(each["history"])), default=0) for each in document["nodes"]])
+    most = max([max(_known(each["history"]["load_per_second"]), default=0) for each in document["nodes"]])
     return [
         *start,
-        Cell(words.count(load_of(node))),
-        Cell(blocks(load_of(node["history"]), _SPARK, most), "load"),
+        Cell(words.count(node["load_per_second"])),
+        Cell(blocks(node["history"]["load_per_second"], _SPARK, most), "load"),
         Cell(words.short_time(node["latency_p99_seconds"])),
         Cell(words.short_time(node["turn_max_seconds"])),
         Cell(words.count(node["clients"])),

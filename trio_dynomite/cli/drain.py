@@ -171,7 +171,7 @@ def needed_for(
     datacenter = next(each for each in document["datacenters"] if each["name"] == node["datacenter"])
     needed = max(datacenter["read_replicas_needed"], datacenter["write_replicas_needed"])
     for part in datacenter["ranges"]:
-        is_last_writer = part.get("writers") == [node["name"]]  # older versions do not tell
+        is_last_writer = part["writers"] == [node["name"]]
         if is_last_writer or (node["name"] in part["replicas"] and serving(part) - 1 < needed):
             places += part["last"] + 1 - part["first"]
     return float(places / document["cluster"]["ring_size"])

@@ -23,7 +23,7 @@ FIELDS = ("kind", "node", "peers", "began", "slots", "slots_left", "records", "b
 _NOW = "now"
 _POLL_S = 1.0
 _SILENT_S = 10.0
-"""How long to wait for nodes without a report; older versions never send one."""
+"""How long to wait for nodes without a report."""
 _QUIET_S = 10.0
 """A round is over after this time without a result or the progress of a comparison."""
 _COMPARISONS = 3
@@ -95,9 +95,9 @@ def _compare(options: Namespace, slots: tuple[int, int] | None) -> int:
             sys.stderr.write(f"{node['name']} was not compared: it {state_phrase(node)}.\n")
     if late:
         raise RefusedError(f"not found equal in {_ROUNDS} rounds: {_pairs(late)}", FAILED)
-    # Comparisons also count what a node holds in memory. Older versions do not tell if it is stored.
+    # Comparisons also count what a node holds in memory.
     serving = [node for node in document["nodes"] if sign(node) == SERVES]
-    if names := [node["name"] for node in serving if not node.get("stores", True)]:
+    if names := [node["name"] for node in serving if not node["stores"]]:
         said = f"{words.names(names)} cannot store, and may have the last writes only in memory: see status"
         raise RefusedError(said, FAILED)
     return DONE

@@ -7,7 +7,7 @@ from typing import Any
 
 from trio_dynomite.admin import words
 from trio_dynomite.cli import _options
-from trio_dynomite.cli._document import Document, load_of, printable, reserve, sentence, sign, state_since
+from trio_dynomite.cli._document import Document, printable, reserve, sentence, sign, state_since
 from trio_dynomite.cli._http import cluster
 from trio_dynomite.cli._lines import Cell, Column, item, paragraph, table
 from trio_dynomite.cli._problems import problem_line, problems_and_jobs
@@ -140,7 +140,7 @@ def _cells(node: Document, now: float) -> list[Cell]:
         Cell(f"{node['datacenter']} {node['rack']}"),
         Cell(state_since(node, now), SIGN_COLOURS[mark]),
         Cell(words.percent(node["led_ratio"])),
-        Cell(words.count(load_of(node))),
+        Cell(words.count(node["load_per_second"])),
         Cell(words.short_time(node["latency_p99_seconds"])),
         Cell(words.size(node["memory_bytes"])),
     ]

@@ -20,16 +20,14 @@ from trio_dynomite.cluster.links.broadcast import Reply
 from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.cluster.liveness.presence import Liveness
 from trio_dynomite.cluster.liveness.proxy_time import ProxyTimekeeper
-from trio_dynomite.cluster.map.admission import unknown_peer
 from trio_dynomite.cluster.map.known_map import is_later
 from trio_dynomite.cluster.roster import Roster
 from trio_dynomite.membership.member import Member
 from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.calls import IsBusy, NewView, NodeCall, Relay
 from trio_dynomite.protocol.frames import PROTOCOL, Ability
-from trio_dynomite.protocol.messages import Claim, Hello, Refuse, Report, View, Welcome
+from trio_dynomite.protocol.messages import Claim, Hello, Report, View, Welcome
 
-TOO_OLD = "runs a version before 0.5.0, which serves no proxies: upgrade all nodes first"
 _CONNECTING_S = 0.5
 """How long a starting proxy waits for the other nodes, when one serves."""
 
@@ -72,7 +70,7 @@ class ProxyHandshake(Handshake):
         return Claim(self.identity.run).packed()
 
     def hello(self, peer: Peer, report: Report) -> Hello:
-        """Name no member, so that an older node refuses it."""
+        """Name no member, since a proxy is none."""
         settings, node = self.roster.settings, self.roster.node
         who = PROTOCOL, settings.cluster, settings.fingerprint, node.name, node.datacenter, node.rack
         return Hello(*who, identity=self.claim(), **asdict(report))
@@ -87,11 +85,6 @@ class ProxyHandshake(Handshake):
         """As in `Handshake`."""
         peer.identity.meet(claim.run, claim.data)
         self.identity.founders = self.identity.founders or claim.founders
-
-    def refused(self, peer: Peer | None, refusal: Refuse) -> None:
-        """As in `Handshake`."""
-        is_old = refusal.reason.startswith(unknown_peer(self.roster.node.name))
-        super().refused(peer, Refuse(f"it {TOO_OLD}") if is_old else refusal)
 
     @property
     def news(self) -> object:

@@ -276,11 +276,10 @@ cdef class Cache(Clocked):
         self, uint64_t generation, list slots not None, list newests not None, list recounted not None
     ) -> bytes:
         """As `Journal.summaries`."""
-        cdef set short_sums = self.journal.short_sums, with_dead_cells = self.journal.with_dead_cells
-        cdef list short = [one for one in slots if one in short_sums] if short_sums else []
+        cdef set with_dead_cells = self.journal.with_dead_cells
         cdef Py_ssize_t many = len(slots), counted = len(recounted), at
         cdef Py_ssize_t size = SUMMARIES_HEAD + many * SLOT_BYTES + len(newests) * STAMP_BYTES
-        cdef bytes data = PyBytes_FromStringAndSize(NULL, size + counted * COUNTS_BYTES + 2 * len(short))
+        cdef bytes data = PyBytes_FromStringAndSize(NULL, size + counted * COUNTS_BYTES)
         cdef uint8_t* to = _put_little(<uint8_t*>PyBytes_AS_STRING(data), generation, 8)
         cdef Sum* sums = self.table.sums
         cdef int slot
@@ -303,8 +302,6 @@ cdef class Cache(Clocked):
         to += counted * COUNTS_BYTES
         for slot in slots:
             to = _put_big(_put_big(to, sums[slot].high), sums[slot].middle)
-        for slot in short:
-            to = _put_little(to, slot, 2)
         return data
 
     cdef bint lets_go(self, int slot, Entry* entry) except -1:

@@ -972,7 +972,7 @@ cdef class Sums:
     def __setitem__(self, int slot, object value) -> None:
         read_sum(value, &self.table.sums[self.table.checked(slot)])
 
-    def digests(self, list slots not None, list flush_stamps not None, bint is_mixed) -> list[int]:
+    def digests(self, list slots not None, list flush_stamps not None) -> list[int]:
         """As `Store.slot_digests`."""
         cdef int slot
         cdef Sum total
@@ -986,7 +986,7 @@ cdef class Sums:
             absent_at = self.table.absent_at[slot]
             if absent_at.node == _MAJORITY or absent_at.node == _MINORITY:
                 total = plus(total, sum_of_stamp(absent_at.clock, absent_at.node))
-            found.append(mixed(total) if is_mixed else total.low)
+            found.append(mixed(total))
         return found
 
     def mark(self) -> bytes:

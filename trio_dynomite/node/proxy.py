@@ -17,7 +17,7 @@ from trio_dynomite import __version__, descriptors
 from trio_dynomite.admin.draining import finish_requests
 from trio_dynomite.admin.observer import Observer
 from trio_dynomite.admin.task import AdminTask
-from trio_dynomite.cluster.proxy import TOO_OLD, ProxyCluster
+from trio_dynomite.cluster.proxy import ProxyCluster
 from trio_dynomite.config import Settings
 from trio_dynomite.config.addresses import is_loopback
 from trio_dynomite.config.proxy import SEED, of_proxy, own_table, place_of
@@ -218,11 +218,6 @@ class ProxyProcess:
         )
         services.start_soon("seeds", self._find_again)
         await self._is_normal.wait()
-        peers = raw.coordinator.roster.peers.values()
-        if too_old := {
-            peer.name: peer.identity.refusal for peer in peers if peer.identity.refusal.endswith(TOO_OLD)
-        }:
-            raise _refusal({**too_old})
         listeners = Listeners(raw.server, raw.sentinel_port, self.hub, None, Handshakes(self.hub))
         listeners.make_for_proxy(self.finder.wish.socket_path)
         await services.start("client listener", listeners.serve_clients)

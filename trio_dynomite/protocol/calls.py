@@ -415,7 +415,7 @@ class Numbered(NodeCall):
     call_name: bytes
     values: list[Any]
     source: int = 0
-    """A `Source`; 0 if no answered request depends on it. Version 0.4.0 has no fields from here on."""
+    """A `Source`; 0 if no answered request depends on it."""
     is_safe: bool = False
     """Whether such a message would have outlasted a failure of its sender."""
     record: int = 0
@@ -648,36 +648,18 @@ class Branch(Fields):
     """Of each of its slots."""
 
 
-class Compare(NodeCall):
-    """A step of anti-entropy on slots. Its digests are truncated while a node has `Condition.SHORT_SUMS`."""
-
-    is_mixed: ClassVar[bool] = False
-
-
-class CompareBranches(Compare):
+class CompareBranches(NodeCall):
     """Anti-entropy sends the digest of each group of slots."""
 
-    name, has_rest, answer_form = b"branches", True, list[Branch]
+    name, has_rest, answer_form = b"mixed branches", True, list[Branch]
     digests: list[int]
 
 
-class CompareMixedBranches(CompareBranches):
-    """The same with mixed digests."""
-
-    name, is_mixed = b"mixed branches", True
-
-
-class AskSlotDigests(Compare):
+class AskSlotDigests(NodeCall):
     """Anti-entropy asks for the digests of some slots."""
 
-    name, has_rest = b"slots", True
+    name, has_rest = b"mixed slots", True
     slots: list[int]
-
-
-class AskMixedSlotDigests(AskSlotDigests):
-    """The same with mixed digests."""
-
-    name, is_mixed = b"mixed slots", True
 
 
 class SlotKeys(Fields):
@@ -901,7 +883,7 @@ class Verdict(Fields):
     has_acknowledged: bool = False
     """The last frame that the node has acknowledged to their author ends with these writes."""
     terms: list[Any] | None = None
-    """The last writes that the node knows of there (`Terms.written`). Version 0.4.0 sends none."""
+    """The last writes that the node knows of there (`Terms.written`)."""
 
     @property
     def is_superseded(self) -> bool:
@@ -1108,9 +1090,7 @@ def _subclasses(base: Any) -> list[Any]:
 _SURVEYS: dict[bytes, type[Survey]] = {
     form.name: form for form in _subclasses(Survey) if form is not AskIndex
 }
-_NODE_CALLS: dict[bytes, type[NodeCall]] = {
-    form.name: form for form in _subclasses(NodeCall) if form is not Compare
-}
+_NODE_CALLS: dict[bytes, type[NodeCall]] = {form.name: form for form in _subclasses(NodeCall)}
 
 
 def read_call(entry: RunEntry) -> Survey | NodeCall | None:

@@ -71,7 +71,6 @@ class Ability(enum.IntEnum):
     REQUEST_IDS = 1 << 31
     PROXY = 1 << 40  # the node is a proxy, and no member (`connections/proxies.py`)
     MESSAGE_RECORDS = 1 << 36  # the node records the messages of its writes, and answers `AskMessages`
-    DATA_TYPES = 1 << 37  # the node has `commands/data_types.py` with JSON, and takes splices
     ENCODES_ANEW = 1 << 38  # its storage server has a module for a data type, so splices would not fit
     SEARCH = 1 << 39  # the node indexes its records, and answers `AskIndex`
     EXCERPTS = 1 << 41  # its key locks know excerpts and groups, and it heeds `Block.only_looks`
@@ -88,7 +87,6 @@ class Condition(enum.IntEnum):
     LOW_MEMORY = 128  # the node or its storage server has room for deletes only
     NO_WRITES = 256  # the node's storage is full or failing: as a primary, it refuses writes
     NO_ACKS = 512  # the node cannot store the writes of others either, and acknowledges none
-    SHORT_SUMS = 2048  # the node still recomputes older sums: its slots have only truncated digests
     NO_NEED = 1 << 17  # the node needs no link to the receiver of this report (`liveness/neighbours.py`)
     UNSAVED = 1 << 14  # the node has copied slots that it has not stored yet (`recovery/unsaved.py`)
     ONLY_QUORUMS = 1 << 26  # the node has made no write at DC_ONE in this run or the last
@@ -102,9 +100,11 @@ class Condition(enum.IntEnum):
 
 HANDICAPS = int(Condition.LOW_MEMORY | Condition.NO_WRITES | Condition.NO_ACKS)
 """The flags of a node that cannot write everything. It reports one: the larger, the less it can."""
-BASELINE = sum([1 << bit for bit in (0, 1, 6, 10, 12, 15, 23, 24, 28, 29, 32)])
-"""The bits that every node of 0.4.0 reports, and still tests in its peers. A node that lacks one is refused
-(`links/versions.py`). Bits 22 and 27 are not free either: 0.4.0 sends the first, and reads the second."""
+BASELINE = sum([1 << bit for bit in (0, 1, 6, 10, 12, 15, 23, 24, 28, 29, 32, 37)])
+"""The bits that every node of 0.5.0 reports, and tests in its peers. A node that lacks one is refused
+(`links/versions.py`)."""
+SHORT_SUMS = 1 << 11
+"""So is a node of 0.5.0 with this bit. It has yet to recompute digests that were stored before 0.3.0."""
 
 
 class Kind(enum.IntEnum):

@@ -514,7 +514,7 @@ class SyncSlots(Message):
     slots: list[int]
     digests: list[int]
     is_mixed: bool = False
-    """Otherwise they are truncated, since one of the nodes has `Condition.SHORT_SUMS`."""
+    """Always set, because nodes of 0.5.0 read it."""
     known: tuple[KnownKeys, ...] = ()
     """For each slot, if these were named."""
     is_part: bool = False

@@ -6,7 +6,6 @@ Accepting inside the turn costs no task per connection, and a burst of ten thous
 import errno
 import os
 import socket
-import sys
 import time
 from collections.abc import Callable
 from contextlib import suppress
@@ -32,11 +31,6 @@ _REGAINED = 0.002
 """The share of the time since then that may be spent so again."""
 _BACKLOG = 1024
 _NO_ROOM = {errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM}
-
-_PASSES_ON = sys.platform == "linux"
-"""Connections get the options of the listening socket, which saves six system calls for each."""
-_KEEPIDLE = getattr(socket, "TCP_KEEPIDLE", 0x10)
-"""On macOS it is TCP_KEEPALIVE, which Python does not know there."""
 
 
 @define(eq=False)
@@ -81,7 +75,7 @@ class Listener:
             raise DynomiteError(
                 f"cannot listen on {self.address}: {error.strerror or error}; is another program using it?"
             ) from error
-        if _PASSES_ON and not self.path:
+        if not self.path:  # connections inherit these options, which saves six system calls for each
             self._keeps_s = self.keepalive_s()
             _configure(sock, self._keeps_s)
         self._sock, self.fd = sock, sock.fileno()
@@ -145,7 +139,7 @@ def _configure(sock: socket.socket, idle_s: int) -> None:
     sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, int(idle_s > 0))
     if idle_s > 0:
         # Linux takes no more than 32767 seconds.
-        sock.setsockopt(socket.IPPROTO_TCP, _KEEPIDLE, min(idle_s, 32767))
+        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, min(idle_s, 32767))
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, min(max(idle_s // 3, 1), 32767))
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPCNT, 3)
 

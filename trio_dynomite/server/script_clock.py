@@ -1,7 +1,7 @@
 """The clock of a node's scripts. Lua reads it often, so it also tells the peers that the node is alive.
 
 A node does nothing else while a script runs, not even answer heartbeats. Unlike its beacon, this reaches
-peers of 0.4.0 and those without UDP, and lasts as long as `timeouts.script` allows.
+peers without UDP, and lasts as long as `timeouts.script` allows.
 """
 
 import time

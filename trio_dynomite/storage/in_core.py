@@ -93,9 +93,9 @@ class InCore(Store):
             return super().apply(origin, effects)
         return self.strings.join(effects, origin, self, self._merge_other)
 
-    def slot_digests(self, slots: list[int], *, is_mixed: bool = True) -> list[int]:
+    def slot_digests(self, slots: list[int]) -> list[int]:
         """Return the digest of each slot."""
-        return self.sums.digests(slots, self.flush_stamps, is_mixed)  # type: ignore[attr-defined, no-any-return]
+        return self.sums.digests(slots, self.flush_stamps)  # type: ignore[attr-defined, no-any-return]
 
 
 @define(repr=False, slots=False)

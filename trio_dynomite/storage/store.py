@@ -98,8 +98,6 @@ class Store(Listing):
     slot_of: Callable[[bytes], int]
     sums: list[int] = field(init=False)
     """For each slot, the digest sum. Compare modulo 2**192."""
-    short_sums: set[int] = field(factory=set)
-    """Slots of whose sums only the lowest 64 bits are right, because an older version has stored them."""
     flush_stamps: list[int] = field(init=False)
     """For each slot, the timestamp of the last flush."""
     horizons: list[int] = field(init=False)
@@ -744,13 +742,12 @@ class Store(Listing):
     def set_counted(self, slot: int, counted: tuple[int, int]) -> None:
         """Set the result of `counted`."""
         self.sums[slot], self.dead[slot] = counted
-        self.short_sums.discard(slot)
 
     def mark(self) -> object:
         """Return a value that changes when any slot's digest does."""
         return list(self.sums), list(self.flush_stamps), list(self.horizons)
 
-    def slot_digests(self, slots: list[int], *, is_mixed: bool = True) -> list[int]:
+    def slot_digests(self, slots: list[int]) -> list[int]:
         """Return one number for each slot, equal on replicas with equal records and partial horizons."""
         sums, flush_stamps, absent_at = self.sums, self.flush_stamps, self.absent_at
         totals = [
@@ -759,7 +756,7 @@ class Store(Listing):
             + (at if (at := absent_at[slot]) and is_partial(at) else 0)
             for slot in slots
         ]
-        return digests_of(totals, is_mixed=is_mixed)
+        return digests_of(totals)
 
     def digests(self, slot: int) -> Iterator[tuple[bytes, int]]:
         """Iterate over a slot's keys and the digests of their records."""

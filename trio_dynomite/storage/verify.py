@@ -17,8 +17,6 @@ from trio_dynomite.storage.store import Store
 
 _ELEMENTS_MAX = 1000
 """Larger collections are not checked, because that would pause the node."""
-_RECORDS_A_SEEK = 10
-"""Finding a slot on disk costs as much as reading this many records."""
 _RECORDS_A_SECOND = 1000
 """The records and elements that are read from a disk, on average."""
 _WRITES_A_SECOND = 5000
@@ -202,11 +200,3 @@ class Verifier:
         self.slot = (slot + 1) % len(store.sums)
         is_due = len(store.records[slot]) and self._checked.get(slot) != store.sums[slot]
         return Check(store, slot) if is_due else None
-
-
-def complete_sums(store: Store, records_max: int) -> None:
-    """Recompute short sums, slot by slot, until about `records_max` records were read."""
-    while store.short_sums and records_max > 0:
-        slot = store.short_sums.pop()
-        store.set_counted(slot, store.counted(slot))
-        records_max -= len(store.records[slot]) + _RECORDS_A_SEEK

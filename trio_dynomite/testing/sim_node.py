@@ -176,11 +176,6 @@ class SimNode:
     _waiting: list[Callable[[], None]] = field(factory=list)
 
     @property
-    def engine(self) -> Coordinator:
-        """The coordinator, for scripts that were written for the simulator of 0.3.0."""
-        return self.coordinator
-
-    @property
     def is_serving(self) -> bool:
         """Whether it accepts clients, as a real node does when it is ready."""
         return self.is_open and self.coordinator.roster.has_served and not self.coordinator.moves.awaits_rack

@@ -68,7 +68,7 @@ class ClusterMap(msgspec.Struct, array_like=True, frozen=True):
     epoch: int
     """0: the ring that tokens give, which is neither stored nor sent."""
     spreads: bool | None
-    """As in `Ring.of`. Only clusters with `primaries = "auto"` have None, which 0.4.0 cannot read."""
+    """As in `Ring.of`. Only clusters with `primaries = "auto"` have None."""
     shares: tuple[Share, ...]
     """In the order of their names."""
     incomplete: tuple[Place, ...] = ()

@@ -247,14 +247,8 @@ class FlushWatch:
 
 
 def _flushes_in(facts: Mapping[str, str]) -> list[int]:
-    """Two numbers that grow when a node takes part in FLUSHALL, and in FLUSHDB.
-
-    A node of 0.4.0 counts no steps. It shows only the commands of its own clients."""
-    found = []
-    for name in ("flushall", "flushdb"):
-        calls = facts.get(f"cmdstat_{name}", "calls=0").partition(",")[0].removeprefix("calls=")
-        found.append(int(calls) + int(facts.get(f"{name}_steps", 0)))
-    return found
+    """Two numbers that grow when a node takes part in FLUSHALL, and in FLUSHDB."""
+    return [int(facts.get(f"{name}_steps", 0)) for name in ("flushall", "flushdb")]
 
 
 async def _has_any(target: Target, database: int, pieces: Iterable[list[bytes]]) -> bool:

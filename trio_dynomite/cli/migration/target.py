@@ -11,7 +11,6 @@ from typing import Any
 import trio
 from attrs import define, evolve, field
 
-from trio_dynomite import __version__
 from trio_dynomite.cli.migration.cluster_ids import ClusterIds
 from trio_dynomite.cli.migration.entries import NEWEST, Entry, Library, is_rounded
 from trio_dynomite.cli.migration.evictions import Evictions
@@ -39,11 +38,9 @@ from trio_dynomite.client.errors import (
 )
 from trio_dynomite.client.options import Options
 from trio_dynomite.commands.data_types import DATA_TYPES
-from trio_dynomite.commands.dump.dump import decode
 from trio_dynomite.commands.dump.export import Request
 from trio_dynomite.commands.dump.modules import module_type
 from trio_dynomite.commands.dump.rdb import BAD_FORMAT
-from trio_dynomite.commands.refusals import SYNTAX
 from trio_dynomite.errors import CommandError, MigrationError
 from trio_dynomite.model import Level
 
@@ -111,8 +108,6 @@ class Target:
     """Whether the cluster has commands for each type of a module that has been met."""
     _has_modules: bool = False
     """Whether storage servers have modules, which read their values themselves."""
-    _stores_unread: bool = False
-    """Whether a primary may store a value of a data type without reading it, as those of 0.4.0 do."""
     _keeps_digits: bool = False
     """Whether valkey-json holds the documents, which does not round them."""
     _unusable: list[str] = field(factory=list)
@@ -166,7 +161,6 @@ class Target:
             await self._evictions.begin(server)
             self.ids.see([*self.nodes.values(), {} if is_error(info) else facts_in(info)])
         self._has_modules = self._facts("storage_module_commands") != {"0"}
-        self._stores_unread = self._facts("trio_dynomite_version") != {__version__} and not self._has_modules
         self._keeps_digits = not is_error(info) and _VALKEY_JSON in info
 
     def _facts(self, field_name: str) -> set[str]:
@@ -309,19 +303,12 @@ class Target:
             return False
         if name not in self._serves:
             (reply,) = await self.execute(0, [("DYNO_CONFIG:SERVES", entry.payload)])
-            if isinstance(reply, ClientError):  # a node of 0.4.0, or a user without the permission
-                reply = self._has_modules or (name in DATA_TYPES and str(reply).startswith("NOPERM"))
+            if isinstance(reply, ClientError):  # a user without the permission
+                reply = self._has_modules or name in DATA_TYPES
             self._serves[name] = bool(reply)
         if not self._serves[name]:
             self.refuse(entry.database, entry.key, _NOT_SERVED.format(name))
-            return True
-        if self._stores_unread:
-            try:
-                decode(entry.payload)
-            except CommandError:
-                self.note(entry, BAD_FORMAT)
-                return True
-        return False
+        return not self._serves[name]
 
     async def put(self, entries: Sequence[Entry]) -> None:
         """Write keys of one database, and replace existing ones."""
@@ -342,23 +329,16 @@ class Target:
             else:
                 self.note(entry, await self._make(entry, steps))
         if small:
-            await self._restore(small, may_be_unreadable=self.is_restoring)
+            await self._restore(small)
 
-    async def _restore(self, entries: list[Entry], *, may_be_unreadable: bool) -> None:
+    async def _restore(self, entries: list[Entry]) -> None:
         requests: list[Request] = [
             ("RESTORE", one.key, one.expires_ms, one.payload, "REPLACE", "ABSTTL")
-            + ("UNREADABLE",) * (may_be_unreadable and module_type(one.payload) in DATA_TYPES)
+            + ("UNREADABLE",) * (self.is_restoring and module_type(one.payload) in DATA_TYPES)
             for one in entries
         ]
-        again = []
         for entry, reply in zip(entries, await self.execute(entries[0].database, requests), strict=True):
-            refusal = str(reply) if isinstance(reply, ClientError) else ""
-            if may_be_unreadable and refusal == SYNTAX:  # 0.4.0 lacks the option, and does not need it
-                again.append(entry)
-            else:
-                self.note(entry, refusal)
-        if again:
-            await self._restore(again, may_be_unreadable=False)
+            self.note(entry, str(reply) if isinstance(reply, ClientError) else "")
 
     async def _make(self, entry: Entry, steps: Steps) -> str:
         """Write a large value. Returns why that failed, or ""."""

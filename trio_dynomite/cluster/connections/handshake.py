@@ -110,7 +110,9 @@ class Handshake:
         if caller.cluster == self.roster.settings.cluster:
             self.choices.meet(caller.fingerprint)
         reason = members.admission.why_foreign(caller.protocol, caller.cluster, caller.fingerprint)
-        if reason := reason or why_too_old(caller):
+        if reason is None and isinstance(caller, Hello):
+            reason = why_too_old(caller)
+        if reason:
             return Refuse(reason)
         if (refusal := self.recognition.why_refuse(packed, claim)) is not None:
             return refusal

@@ -6,7 +6,6 @@ from attrs import define, field
 
 from trio_dynomite.cluster.connections.handshake import Handshake
 from trio_dynomite.cluster.links.security import why_not
-from trio_dynomite.cluster.links.versions import why_too_old
 from trio_dynomite.errors import ProtocolError
 from trio_dynomite.protocol.frames import PROTOCOL, FrameReader
 from trio_dynomite.protocol.messages import (
@@ -65,10 +64,7 @@ class Question:
 
     def _handle(self, answer: Fields | None) -> None:
         handshake, members, self.is_answered = self.handshake, self.handshake.members, True
-        if isinstance(answer, MemberList) and (reason := why_too_old(answer)):
-            self.failure = reason
-            members.discovery.seeds.refused(self.address, reason)
-        elif isinstance(answer, MemberList):
+        if isinstance(answer, MemberList):
             claim = Claim.read(answer.identity)
             self.failure = handshake.recognition.why_foreign(claim)
             if self.failure is None and self.certificate is not None:

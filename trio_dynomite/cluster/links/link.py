@@ -324,15 +324,12 @@ class Link:
         answer: Answer,
         known: tuple[KnownKeys, ...] = (),
         *,
-        is_mixed: bool = False,
         is_part: bool = False,
         wants_horizons: bool = False,
     ) -> None:
         """Ask for the peer's records in the slots whose digests differ."""
         number = self._page_id = self._ask(Asked(answer))
-        self.outbox.write(
-            SyncSlots(number, slots, digests, is_mixed, known, is_part, wants_horizons).encoded()
-        )
+        self.outbox.write(SyncSlots(number, slots, digests, True, known, is_part, wants_horizons).encoded())
 
     def ping(self) -> None:
         """Send a heartbeat with this node's report."""

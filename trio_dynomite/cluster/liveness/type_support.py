@@ -14,16 +14,11 @@ from trio_dynomite.commands.refusals import STRINGS_ONLY
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.storage.store import Store
 
-_HAS_TYPES, _ENCODES_ANEW = int(Ability.DATA_TYPES), int(Ability.ENCODES_ANEW)
-_SEARCH = int(Ability.SEARCH)
+_ENCODES_ANEW, _SEARCH = int(Ability.ENCODES_ANEW), int(Ability.SEARCH)
 _GROUPS = int(Ability.EXCERPTS | Ability.SEARCH)
 """Group locks came with excerpts. Like search, they need a node that has no storage server."""
-_BOTH = _HAS_TYPES | _ENCODES_ANEW
 _PASSES_THROUGH = "ERR this data type does not work in a plain cache (redis.stamps)"
-_TOO_OLD = "ERR {} runs a version that lacks this data type; upgrade all nodes to 0.5.0 or later first"
-_NO_SEARCH = (
-    "ERR search needs version 0.5.0 or later, and memory or RocksDB as storage; {} lacks one of these"
-)
+_NO_SEARCH = "ERR search needs memory or RocksDB as storage, which {} lacks"
 
 
 @define(eq=False)
@@ -33,18 +28,24 @@ class TypeSupport:
     own: OwnState
     store: Store
     peers: Collection[Peer]
-    refusal: str = ""
-    """Why their commands are refused now. A member that is down, or not known yet, is no reason."""
     search_refusal: str = ""
-    """The same for search."""
+    """Why search is refused now. A member that is down, or not known yet, is no reason."""
     may_splice: bool = False
     """Whether all members, also those that are down, are known to take splices."""
     may_group_locks: bool = False
     """Whether they are known to have `coordinator/locks/groups.py`."""
 
     def __attrs_post_init__(self) -> None:
-        self.own.flags |= _HAS_TYPES | _SEARCH * self.can_index
+        if self.can_index:
+            self.own.flags |= _SEARCH
         self.update()
+
+    @property
+    def refusal(self) -> str:
+        """Why the commands of data types are refused."""
+        if not self.store.capabilities.has_stamps:
+            return _PASSES_THROUGH
+        return "" if self.store.capabilities.has_types else STRINGS_ONLY
 
     @property
     def can_index(self) -> bool:
@@ -53,23 +54,19 @@ class TypeSupport:
 
     def hear(self, before: int, flags: int) -> None:
         """Follow the flags of a peer's report."""
-        if (before ^ flags) & (_BOTH | _GROUPS) or not before:
+        if (before ^ flags) & (_ENCODES_ANEW | _GROUPS) or not before:
             self.update()
 
     def update(self) -> None:
         """Look at the members again."""
-        own, able = self.own, self.store.capabilities
-        own.flags = own.flags & ~_ENCODES_ANEW | _ENCODES_ANEW * self.store.encodes_anew
-        flags = {peer: peer.reported.flags for peer in self.peers}
-        self.may_splice = all([one & _BOTH == _HAS_TYPES for one in (own.flags, *flags.values())])
-        self.may_group_locks = all([one & _GROUPS == _GROUPS for one in (own.flags, *flags.values())])
-        old = [peer.name for peer, one in flags.items() if one and not one & _HAS_TYPES and peer.is_up]
-        unable = [peer.name for peer, one in flags.items() if one and not one & _SEARCH and peer.is_up]
-        unable = unable if self.can_index else ["this node"]
+        self.own.flags &= ~_ENCODES_ANEW
+        if self.store.encodes_anew:
+            self.own.flags |= _ENCODES_ANEW
+        everyone = [self.own.flags, *[peer.reported.flags for peer in self.peers]]
+        self.may_splice = all([flags and not flags & _ENCODES_ANEW for flags in everyone])
+        self.may_group_locks = all([flags & _GROUPS == _GROUPS for flags in everyone])
+        known = [peer for peer in self.peers if peer.is_up and peer.reported.flags]
+        unable = [peer.name for peer in known if not peer.reported.flags & _SEARCH]
+        if not self.can_index:
+            unable = ["this node"]
         self.search_refusal = _NO_SEARCH.format(min(unable)) if unable else ""
-        if not able.has_stamps:
-            self.refusal = _PASSES_THROUGH
-        elif not able.has_types:
-            self.refusal = STRINGS_ONLY
-        else:
-            self.refusal = _TOO_OLD.format(min(old)) if old else ""

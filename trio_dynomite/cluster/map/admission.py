@@ -37,7 +37,7 @@ _RUNS_S = 15.0
 
 
 def unknown_peer(name: str) -> str:
-    """How the refusal of a node that is no member begins. 0.4.0 uses the same words."""
+    """How the refusal of a node that is no member begins. Callers of 0.5.0 test these words."""
     return f"no peer {name!r} is known here"
 
 

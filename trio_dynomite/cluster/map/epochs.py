@@ -105,16 +105,10 @@ class Epochs:
 
     def has_base_of(self, call: AskVote) -> bool:
         """Whether this node has the epoch that a proposer changes."""
-        roster, table, ring = self.roster, self.table, self.roster.own.ring
-        if table.known_map.packed != call.cluster_map:
+        known_map = self.table.known_map
+        if known_map.packed != call.cluster_map:
             return False
-        if table.known_map.is_voted or call.ring_digest == ring.digest:
-            return True
-        if table.has_seeds or not roster.has_served:
-            return False
-        # Some nodes may have switched to an edited file while they still ran 0.3.0.
-        listed = Ring.of(table.listed.values(), ring.partitioner, spread=roster.settings.spreads)
-        return call.ring_digest == listed.digest
+        return known_map.is_voted or call.ring_digest == self.roster.own.ring.digest
 
     # The owners before it
 

@@ -237,14 +237,14 @@ class PeerHorizons:
         """Whether this node may lack the horizons of equal slots."""
         return self.is_outdated or not self.peer.sync.was_synced or self.roster.own.fitness.lacks_data
 
-    def take_equal(self, horizon: int, slots: list[int], asked: Mapping[int, int], *, is_mixed: bool) -> None:
+    def take_equal(self, horizon: int, slots: list[int], asked: Mapping[int, int]) -> None:
         """Take the peer's horizon for slots that still have the `asked` digests, so nothing must be removed.
 
         One that has changed since the question may have got deleted keys, which would then count as valid."""
         store, lacking = self.roster.store, self.non_owned.lacking
         lower = [slot for slot in slots if store.horizons[slot] < horizon and slot not in lacking]
         self.roster.keyspace.clock.hear(horizon)
-        for slot, digest in zip(lower, store.slot_digests(lower, is_mixed=is_mixed), strict=True):
+        for slot, digest in zip(lower, store.slot_digests(lower), strict=True):
             if digest == asked.get(slot):
                 store.set_horizon(slot, horizon)
 

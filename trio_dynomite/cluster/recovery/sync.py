@@ -80,7 +80,6 @@ class Sync:
     """It may have lacked acknowledged writes at some page."""
     _asked: dict[int, int] = field(factory=dict)
     """The digests of the last question, if it wanted horizons."""
-    _is_mixed: bool = False
     _named: list[NamedSlot] = field(factory=list)
     """Slots that differ, and whose keys are compared before the next slots."""
     _named_a_page: int = SLOTS_A_PAGE // 8
@@ -158,14 +157,11 @@ class Sync:
     def _ask(self, slots: list[int], known: tuple[KnownKeys, ...] = ()) -> None:
         was_recovering = self.peer.name in self.horizons.runs.were_recovering
         self._is_peer_recovering = was_recovering and not self.peer.counts_for_quorums
-        is_mixed = self.roster.replica.mixes_slots_with(self.peer)
-        digests = self.roster.store.slot_digests(slots, is_mixed=is_mixed)
+        digests = self.roster.store.slot_digests(slots)
         is_part = self._parts is not None
         wants = not known and self.peer_horizons.is_wanted
-        self._asked, self._is_mixed = (dict(zip(slots, digests, strict=True)) if wants else {}), is_mixed
-        self.link.sync(
-            slots, digests, self._answered, known, is_mixed=is_mixed, is_part=is_part, wants_horizons=wants
-        )
+        self._asked = dict(zip(slots, digests, strict=True)) if wants else {}
+        self.link.sync(slots, digests, self._answered, known, is_part=is_part, wants_horizons=wants)
 
     def _answered(self, answer: Any) -> None:
         if answer is LOST:
@@ -191,7 +187,7 @@ class Sync:
             self._learn_part(page, self._parts.slot)
             return
         for horizon, slots in page.equal_horizons:
-            self.peer_horizons.take_equal(unpack(horizon), slots, self._asked, is_mixed=self._is_mixed)
+            self.peer_horizons.take_equal(unpack(horizon), slots, self._asked)
         self._learn_page(page)
 
     def _learn_page(self, page: Slots) -> None:

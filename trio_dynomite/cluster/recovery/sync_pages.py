@@ -168,7 +168,7 @@ class SyncPage:
     def _differing(self) -> Iterator[int]:
         """Iterate over the places of the slots that differ."""
         asked = self.asked
-        ours = self.store.slot_digests(asked.slots, is_mixed=asked.is_mixed)
+        ours = self.store.slot_digests(asked.slots)
         if ours == asked.digests:  # as in most pages, and ten times as quick
             return iter(())
         return compress(count(), map(ne, ours, asked.digests, strict=True))

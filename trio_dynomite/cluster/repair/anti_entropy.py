@@ -10,7 +10,6 @@ Source: Dynamo, 4.7.
 """
 
 from collections.abc import Callable, Iterable
-from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from attrs import define, field, frozen
@@ -35,21 +34,19 @@ from trio_dynomite.cluster.replication.delivery import Delivery
 from trio_dynomite.data.effect import Flat, offer_effect, record_effect
 from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.protocol.calls import (
-    AskMixedSlotDigests,
     AskSlotDigests,
     Branch,
     CompareBranches,
     CompareKeys,
-    CompareMixedBranches,
     ComparePart,
     Repair,
     SlotDifference,
     SlotKeys,
 )
-from trio_dynomite.protocol.frames import PAGE_BYTES, Ability, Condition
+from trio_dynomite.protocol.frames import PAGE_BYTES, Ability
 from trio_dynomite.storage.contract import hash_of
 from trio_dynomite.storage.sizes import is_divisible, weight_of_any
-from trio_dynomite.storage.verify import Verifier, complete_sums
+from trio_dynomite.storage.verify import Verifier
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.links.acceptor import Acceptor
@@ -58,9 +55,6 @@ if TYPE_CHECKING:
 
 Sums = Callable[[int], Iterable[tuple[bytes, int]]]
 """Like `Store.digests`."""
-_SHORT_SUMS = int(Condition.SHORT_SUMS)
-_RECORDS_A_TICK = 2000
-"""About how many records are read in a tick to complete short sums."""
 _PARTS_S = 30.0
 """For how long the parts of a slot are kept if the peer does not go on."""
 
@@ -120,18 +114,12 @@ class AntiEntropy:
         self.delivery.compare = self.hurry
         broadcasts = self.roster.broadcasts
         broadcasts.listen(Repair, self._on_repair)
-        for branches, slots in (
-            (CompareBranches, AskSlotDigests),
-            (CompareMixedBranches, AskMixedSlotDigests),
-        ):
-            broadcasts.listen_late(branches, self._on_branches)
-            broadcasts.listen(slots, self._on_slots)
+        broadcasts.listen_late(CompareBranches, self._on_branches)
+        broadcasts.listen(AskSlotDigests, self._on_slots)
         broadcasts.listen_late(CompareKeys, self._on_keys)
         if not self.roster.store.capabilities.is_remote:
             broadcasts.listen_late(ComparePart, self._on_part)
             self.roster.own.flags |= int(Ability.PARTS)
-        if self.roster.store.short_sums:
-            self.roster.own.flags |= _SHORT_SUMS
 
     @property
     def is_under_way(self) -> bool:
@@ -142,22 +130,16 @@ class AntiEntropy:
             [one.peer.is_serving and one.peer.sync.synced for one in self.urgent.values()]
         ):
             return True
-        is_busy = self.horizons.collector.is_busy or self.handoff.is_busy or self._may_complete_sums
+        is_busy = self.horizons.collector.is_busy or self.handoff.is_busy
         return self.comparison is not None or is_busy
 
     def tick(self) -> None:
         """Continue the comparison, or begin the next one when it is due."""
         aside = self.roster.turn.aside
-        aside("digest checks", self._check_digests)
+        aside("digest checks", self._verify)
         aside(COLLECTION, self.tombstones.tick, self._give_up_round)
         self.handoff.tick()
         aside(REPAIR, self._go_on, self._give_up_comparison)
-
-    def _check_digests(self) -> None:
-        if self._may_complete_sums:
-            self._complete_sums()
-        elif not self.roster.store.short_sums:
-            self._verify()
 
     def _give_up_round(self) -> None:
         self.tombstones.round = None
@@ -276,14 +258,14 @@ class AntiEntropy:
             answer(None)  # by its ring we share other slots
             return
         slots = self.roster.replica.slots_shared_with(acceptor.peer)
-        ours = self.branches.of(slots, is_mixed=call.is_mixed)
-        digests = partial(self.roster.store.slot_digests, is_mixed=call.is_mixed)
+        ours = self.branches.of(slots)
+        digests = self.roster.store.slot_digests
         differing = [at for at, one in enumerate(call.digests) if at < len(ours) and one != ours[at]]
         size = SLOTS_A_BRANCH
         answer([Branch(at, digests(slots[at * size : (at + 1) * size])) for at in differing])
 
     def _on_slots(self, asked: AskSlotDigests) -> list[int]:
-        return self.roster.store.slot_digests(asked.slots, is_mixed=asked.is_mixed)
+        return self.roster.store.slot_digests(asked.slots)
 
     def _on_part(self, acceptor: Acceptor, call: ComparePart, answer: Callable[[Any], None]) -> None:
         """Like `_on_keys`. While this node sorts its keys or collects tombstones, the peer must ask again."""
@@ -381,21 +363,6 @@ class AntiEntropy:
         answer(answers)
 
     # The verifier
-
-    @property
-    def _may_complete_sums(self) -> bool:
-        """Whether sums of an older version are left, and the node has started and can store new ones."""
-        roster = self.roster
-        is_left = bool(roster.own.flags & _SHORT_SUMS)
-        return is_left and roster.has_served and not roster.store.health.has_unstored
-
-    def _complete_sums(self) -> None:
-        """Recompute some sums of an older version. After the last one, peers use mixed digests."""
-        roster = self.roster
-        complete_sums(roster.store, _RECORDS_A_TICK)
-        if not roster.store.short_sums:
-            roster.own.flags &= ~_SHORT_SUMS
-            roster.log("digest.upgraded")
 
     def _verify(self) -> None:
         """Recompute one slot's digest from its records, and correct it if it differs."""

@@ -22,17 +22,15 @@ from trio_dynomite.cluster.recovery.syncs import Syncs
 from trio_dynomite.cluster.replication.delivery import Delivery
 from trio_dynomite.cluster.replication.pull import Pull
 from trio_dynomite.cluster.roster import Roster
-from trio_dynomite.data.digests import digests_of, joint
+from trio_dynomite.data.digests import digests_of
 from trio_dynomite.data.effect import FIELDS
 from trio_dynomite.data.record import Record, newest
 from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.protocol.calls import (
-    AskMixedSlotDigests,
     AskSlotDigests,
     Branch,
     CompareBranches,
     CompareKeys,
-    CompareMixedBranches,
     ComparePart,
     NodeCall,
     SlotDifference,
@@ -53,11 +51,9 @@ REPAIR = "repair"
 SLOTS_A_BRANCH = 128
 
 
-def branch_digests(slot_digests: Sequence[int], *, is_mixed: bool = True) -> list[int]:
+def branch_digests(slot_digests: Sequence[int]) -> list[int]:
     """Return one digest for each group of slots. That of an empty group is 0."""
     branches = [slot_digests[at : at + SLOTS_A_BRANCH] for at in range(0, len(slot_digests), SLOTS_A_BRANCH)]
-    if not is_mixed:
-        return [joint(branch, is_mixed=False) for branch in branches]
     return [hash_of(struct.pack(f"<{len(branch)}Q", *branch)) if any(branch) else 0 for branch in branches]
 
 
@@ -71,20 +67,20 @@ class Branches:
     store: Store
     _mark: object = None
     """The store's mark when they were computed."""
-    _known: list[tuple[list[int], bool, list[int]]] = field(factory=list)
-    """Lists of slots, whether the digests of their groups are mixed, and these digests."""
+    _known: list[tuple[list[int], list[int]]] = field(factory=list)
+    """Lists of slots, and the digests of their groups."""
 
-    def of(self, slots: list[int], *, is_mixed: bool = True) -> list[int]:
+    def of(self, slots: list[int]) -> list[int]:
         """Return the digests of the groups in this list of slots. The list must not change afterwards."""
         mark = self.store.mark()
         if mark != self._mark:
             self._mark = mark
             self._known.clear()
-        for known, was_mixed, digests in self._known:
-            if known is slots and was_mixed is is_mixed:
+        for known, digests in self._known:
+            if known is slots:
                 return digests
-        digests = branch_digests(self.store.slot_digests(slots, is_mixed=is_mixed), is_mixed=is_mixed)
-        self._known.append((slots, is_mixed, digests))
+        digests = branch_digests(self.store.slot_digests(slots))
+        self._known.append((slots, digests))
         return digests
 
 
@@ -155,8 +151,6 @@ class RangeComparison:
     """When the next step may be taken."""
     _is_waiting: bool = False
     """Whether an answer is awaited."""
-    _is_mixed: bool = False
-    """Whether the digests of slots are mixed. Those of keys are whenever the peer can."""
     huge: dict[int, int] = field(factory=dict)
     """Those that were found to be huge, here or at the peer, and into how many parts they are divided."""
     _parts: Parts | None = None
@@ -165,13 +159,11 @@ class RangeComparison:
 
     def start(self, branches: Branches | None = None) -> None:
         """Compare the digests of these groups, or those of the slots directly."""
-        self._is_mixed = self.repairing.roster.replica.mixes_slots_with(self.peer)
         if branches is None:
             self._suspects = self.slots
             self.go_on()
             return
-        form = CompareMixedBranches if self._is_mixed else CompareBranches
-        self._ask(form(branches.of(self.slots, is_mixed=self._is_mixed)), self._branches)
+        self._ask(CompareBranches(branches.of(self.slots)), self._branches)
 
     @property
     def slots_left(self) -> int:
@@ -192,8 +184,7 @@ class RangeComparison:
             return
         if self._suspects:
             suspects, self._suspects = self._suspects, []
-            form = AskMixedSlotDigests if self._is_mixed else AskSlotDigests
-            self._ask(form(suspects), lambda answer: self._slots(suspects, answer))
+            self._ask(AskSlotDigests(suspects), lambda answer: self._slots(suspects, answer))
         elif self.left:
             self._read(self._compare_keys)
         else:
@@ -217,7 +208,7 @@ class RangeComparison:
             self.comparer.ended(self)
 
     def _digests(self, slots: list[int]) -> list[int]:
-        return self.repairing.roster.store.slot_digests(slots, is_mixed=self._is_mixed)
+        return self.repairing.roster.store.slot_digests(slots)
 
     def _ask(self, call: NodeCall, then: Callable[[Any], None]) -> None:
         self._is_waiting = True

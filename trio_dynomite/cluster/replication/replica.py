@@ -25,7 +25,6 @@ from trio_dynomite.data.effect import (
 from trio_dynomite.data.record import ABSENT, COUNTS, Record, tombstone
 from trio_dynomite.data.stamp import NODE_BITS, NODE_MASK, milliseconds
 from trio_dynomite.errors import UnreadableError
-from trio_dynomite.protocol.frames import Condition
 from trio_dynomite.protocol.messages import Deltas, Gap
 from trio_dynomite.storage.sizes import is_divisible, weight_of_any
 from trio_dynomite.topology.divided import holders_beside
@@ -190,10 +189,6 @@ class Replica:
                 self.on_offer_taken(peer, len(body) + len(deltas))
 
         return send
-
-    def mixes_slots_with(self, peer: Peer) -> bool:
-        """Whether both this node and `peer` have mixed digests of their slots."""
-        return not (peer.reported.flags & Condition.SHORT_SUMS or self.store.short_sums)
 
     def slots_shared_with(self, peer: Peer) -> list[int]:
         """Return the slots of which both this node and `peer` have copies. Both find the same ones."""

@@ -296,12 +296,11 @@ END = SLOTS << PLACE_BITS
 
 
 def place_of(text: bytes) -> int:
-    """Return the place that a client's cursor means. Cursors of the first release are larger, with few
-    exceptions. Raises CommandError."""
+    """Return the place that a client's cursor means. Raises CommandError."""
     cursor = cursor_argument(text)
-    if cursor >= END or not text.isdigit():
+    if cursor >= END >> FINE_BITS or not text.isdigit():
         raise CommandError("ERR invalid cursor")
-    return cursor << FINE_BITS if cursor < END >> FINE_BITS else cursor
+    return cursor << FINE_BITS
 
 
 _TYPES = frozenset([b"string", b"list", b"set", b"zset", b"hash", b"stream"])

@@ -198,11 +198,11 @@ class EarlyCollection:
         self, replica_set: ReplicaSet, slots: list[int], horizon_ms: int, *, may_leave_out: bool
     ) -> Question | None:
         """Decide which replicas must agree. Return None if one of them cannot be asked."""
-        replicas, mixes = list(replica_set.everywhere()), self.roster.replica.mixes_slots_with
+        replicas = list(replica_set.everywhere())
         links = {
             peer: peer.link
             for peer in replicas
-            if peer.link is not None and peer.is_open and peer.reported.has_same_ring and mixes(peer)
+            if peer.link is not None and peer.is_open and peer.reported.has_same_ring
         }
         serving = [peer for peer in replicas if peer.may_be_primary]
         is_majority = not replica_set.remote and len(serving) >= replica_set.others_needed

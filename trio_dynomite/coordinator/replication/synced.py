@@ -1,8 +1,8 @@
 """WAITAOF: count the disks that have all writes so far.
 
 Every primary syncs its own disk. It asks each replica that has acknowledged its writes to do the same, so a
-count never rests on a setting or on a timer. A replica set for which no primary answers counts as 0, and so
-does a node of 0.4.0. `wait.py` asks in rounds.
+count never rests on a setting or on a timer. A replica set for which no primary answers counts as 0.
+`wait.py` asks in rounds.
 """
 
 from collections.abc import Callable, Iterable

@@ -6,6 +6,7 @@ itself.
 """
 
 import fcntl
+import select
 import socket
 import struct
 import termios
@@ -14,7 +15,6 @@ from typing import TYPE_CHECKING, Protocol
 
 from attrs import define, field
 
-from trio_dynomite.network.hub import poller
 from trio_dynomite.network.hub.trickle import PIECES, Trickle
 from trio_dynomite.protocol.pipe import Handler, Lost
 
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 _READ_BYTES = 1 << 16
 _JOIN_BYTES = 1 << 20
 _JOIN_PARTS = 64
-_BROKEN = poller.ERR | poller.HUP
+_BROKEN = select.EPOLLERR | select.EPOLLHUP
 READING = (True, False)
 """Wait for input only, and give it to the handler."""
 _NO_LINGER = struct.pack("ii", 1, 0)
@@ -104,10 +104,10 @@ class Channel:
 
     def on_ready(self, event: int) -> None:
         """Handle a readable, writable or broken socket."""
-        if event & poller.OUT:
+        if event & select.EPOLLOUT:
             self.room_made += 1
             self.flush()
-        if self.is_closed or not (event & ~poller.OUT or self.spool):
+        if self.is_closed or not (event & ~select.EPOLLOUT or self.spool):
             return
         if self._is_spooling:
             self._fill_spool()

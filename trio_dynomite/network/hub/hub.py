@@ -8,6 +8,7 @@ them.
 Switching to another Trio task costs more than a turn, so the hub stays in its loop for up to 10 ms.
 """
 
+import select
 import time
 from collections.abc import Callable
 from typing import Protocol
@@ -17,7 +18,6 @@ from attrs import define, field
 
 from trio_dynomite.errors import is_half_done
 from trio_dynomite.native.steps import Step, filled, in_order
-from trio_dynomite.network.hub import poller
 from trio_dynomite.network.hub.lingering import LingeringClose
 from trio_dynomite.turn import end_turn
 
@@ -54,8 +54,8 @@ class Quick(Protocol):
         """Stop serving a socket."""
 
 
-READ = poller.IN | poller.PEER_CLOSED
-WRITE = poller.OUT
+READ = select.EPOLLIN | select.EPOLLRDHUP
+WRITE = select.EPOLLOUT
 _STAY_S = 0.01
 _LINGER_S = 0.005
 
@@ -86,7 +86,7 @@ class Hub:
     """The duration of the last turn, until it had sent its output."""
     is_closed: bool = False
     """No turn may run any more."""
-    _poller: poller.Poller = field(factory=poller.new_poller)
+    _poller: select.epoll = field(factory=select.epoll)
     channels: dict[int, Ready] = field(factory=dict)
     """By file descriptor."""
     touched: list[Flushable] = field(factory=list)

@@ -11,7 +11,6 @@ from attrs import define, field
 from trio_dynomite.cluster.connections.question import ANSWER_MAX
 from trio_dynomite.cluster.links.security import why_not
 from trio_dynomite.cluster.map.seeds import Address, address_of
-from trio_dynomite.cluster.proxy import TOO_OLD
 from trio_dynomite.logs import get_logger
 from trio_dynomite.membership.seeds import addresses
 from trio_dynomite.network.calling import Caller, Line, UnprovenError
@@ -114,8 +113,6 @@ async def _ask(caller: Caller, address: Address, datacenter: str) -> ClusterSett
             if line.certificate and (why := why_not(line.certificate, (settings.name, address[0]), others)):
                 raise RefusalError(why)
             return settings
-        case Goodbye(reason) if reason.endswith("the first frame must be HELLO"):
-            raise RefusalError(f"it {TOO_OLD}")
         case Refuse(reason):
             raise RefusalError(reason)
         case Goodbye(reason):

@@ -217,7 +217,7 @@ class PassthroughStore(Store):
 
     # Nothing is known of slots
 
-    def slot_digests(self, slots: list[int], *, is_mixed: bool = True) -> list[int]:
+    def slot_digests(self, slots: list[int]) -> list[int]:
         """Return equal digests: nothing is known of slots."""
         return [0] * len(slots)
 

@@ -156,7 +156,7 @@ class Arrivals:
         sender = self._sender(acceptor.peer, acceptor.run)
         call = numbered.call() if numbered.number > sender.number else None
         sender.number = max(sender.number, numbered.number)
-        is_new = call is not None and self._note(sender, numbered, is_publish=isinstance(call, Publish))
+        is_new = call is not None and self._note(sender, numbered)
         self.take(acceptor, numbered, call if is_new else None, answer)
 
     def take(self, acceptor: Acceptor, numbered: Numbered, call: NodeCall | None, answer: Respond) -> None:
@@ -180,11 +180,10 @@ class Arrivals:
             del self._origins[next(iter(self._origins))]
         return number <= last
 
-    def _note(self, sender: _Sender, numbered: Numbered, *, is_publish: bool) -> bool:
-        """Return whether a message is new. Version 0.4.0 names no source."""
-        source = numbered.source or (Source.PUBLISH if is_publish else 0)
-        sender.sources |= source
-        sender.unsafe |= 0 if numbered.is_safe else source
+    def _note(self, sender: _Sender, numbered: Numbered) -> bool:
+        """Return whether a message is new."""
+        sender.sources |= numbered.source
+        sender.unsafe |= 0 if numbered.is_safe else numbered.source
         is_new = not numbered.record or sender.is_new(numbered.record)
         if numbered.floor > sender.floor:
             sender.floor = numbered.floor

@@ -194,9 +194,9 @@ class UnlistedStore(RemoteStore):
         if reply is not LOST and self.metadata.libraries:
             self._write_metadata(Item.LIBRARIES)
 
-    def slot_digests(self, slots: list[int], *, is_mixed: bool = True) -> list[int]:
+    def slot_digests(self, slots: list[int]) -> list[int]:
         """Return digests of the last flush: nothing else is known of whole slots."""
-        return digests_of([self.flush_stamps[slot] * SLOTS for slot in slots], is_mixed=is_mixed)
+        return digests_of([self.flush_stamps[slot] * SLOTS for slot in slots])
 
     def key_count(self, first: int, last: int) -> int:
         """Return 0: the number is unknown."""

@@ -151,14 +151,14 @@ class Deferred:
         self._firsts[old], self._pages[old] = keys[::size], pages
         self._lasts[old] = [keys[min(at + size, len(keys)) - 1] for at in starts]
 
-    def to_write(self, *, settles: bool) -> tuple[Changes, bool]:
-        """Return the keys that end a batch, and whether any page is left after it."""
+    def to_write(self, *, settles: bool) -> Changes:
+        """Return the keys that end a batch."""
         self._settling = min(max(self.many // 512, 1), len(self._pages)) if settles else 0
         changes = {PAGES + first: page for first, page in self._unwritten.items()}
         for index in range(len(self._pages) - self._settling, len(self._pages)):
             changes |= self._page(index)
             changes[PAGES + self._firsts[index]] = None
-        return changes, self._settling < len(self._pages)
+        return changes
 
     def committed(self) -> None:
         """Note that these were written."""

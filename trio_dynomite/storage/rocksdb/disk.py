@@ -133,10 +133,6 @@ class Disk:
         self.may_be_slow: Callable[[], bool] = lambda: True
         """Whether reads have waited lately. If not, reading more of a file than one block only costs time."""
         self.kept: list[Kept] = []
-        self.mark: Callable[[bool], Changes] = lambda has_pages: {}
-        """Returns what tells older versions whether there are pages or segments, which they cannot read."""
-        self.has_segments = False
-        """Whether a long string was ever stored in segments."""
         self.deferred = Deferred(tuning.many)
         self.deferred.load(page for _, page in self.area(PAGES).walk())
 
@@ -151,13 +147,6 @@ class Disk:
         if len(prefix) == 1:
             self._lasting[prefix] = area
         return area
-
-    def note_segments(self) -> None:
-        """Let older versions refuse the database from the next commit on."""
-        if not self.has_segments:
-            self.has_segments = True
-            for key, value in self.mark(True).items():
-                self.area(key).put(key, value)
 
     @property
     def is_pending(self) -> bool:
@@ -230,9 +219,7 @@ class Disk:
         for lower, upper in self.doomed + self._wiped:
             self._delete(batch, lower, upper)
         if deferred.is_in_use:
-            changes, has_pages = deferred.to_write(settles=settles)
-            _put_all(batch, changes)
-            _put_all(batch, self.mark(has_pages))
+            _put_all(batch, deferred.to_write(settles=settles))
         return batch
 
     def _delete(self, batch: WriteBatch, lower: bytes, upper: bytes) -> None:

@@ -42,8 +42,6 @@ class Journal:
         columns. The native core has a faster one."""
         self.counted: Sequence[Counted] = ()
         """For each slot."""
-        self.short_sums: set[int] = set()
-        """As in `Store`."""
         self.newests = [0] * SLOTS
         """For each slot, at least the newest timestamp of a record."""
         self.touched: set[int] = set()
@@ -54,27 +52,25 @@ class Journal:
         self._pending: tuple[int, int, int] | None = None
         """Generation, entries and bytes after the commit."""
 
-    def load(self) -> None:
-        """Read the summaries into the store's lists."""
-        whole = self._disk.area(SUMMARIES).get(SUMMARIES)
+    def load(self) -> set[int]:
+        """Read the summaries into the store's lists. Return the slots whose sums are short."""
+        whole, short = self._disk.area(SUMMARIES).get(SUMMARIES), set[int]()
         if whole is not None:
-            self._generation = self._load_entry(whole)
+            self._generation = self._load_entry(whole, short)
         for _, entry in self._disk.area(JOURNAL).walk(first=1):
             if generation_of(entry) != self._generation:
                 break
-            self._load_entry(entry)
+            self._load_entry(entry, short)
             self._entries += 1
             self._bytes += len(entry)
-        for slot in [slot for slot in self.short_sums if not self.counted[slot].size]:
-            self.short_sums.remove(slot)
-            self._sums[slot] = 0
+        return short
 
-    def _load_entry(self, data: bytes) -> int:
+    def _load_entry(self, data: bytes, short: set[int]) -> int:
         columns = unpacked(data)
         for slot, total, newest in zip(columns.slots, columns.sums, columns.newests, strict=True):
             self._sums[slot], self.newests[slot] = total, max(newest, self.newests[slot])
-        self.short_sums.difference_update(columns.slots)
-        self.short_sums.update(columns.short)
+        short.difference_update(columns.slots)
+        short.update(columns.short)
         counts = (columns.recounted, columns.sizes, columns.dead, columns.volatile, columns.with_dead_cells)
         for slot, size, dead, volatile, has_dead_cells in zip(*counts, strict=True):
             self.counted[slot].size, self.counted[slot].volatile = size, volatile
@@ -110,11 +106,9 @@ class Journal:
     def _summaries(
         self, generation: int, slots: list[int], newests: list[int], recounted: list[int]
     ) -> bytes:
-        short_sums = self.short_sums
         totals = columns_of([self._sums[slot] for slot in slots])
-        short = [slot for slot in slots if slot in short_sums] if short_sums else []
         if not recounted:
-            return packed(generation, slots, totals, newests, short=short)
+            return packed(generation, slots, totals, newests)
         dead, with_dead_cells, counted = self._dead, self.with_dead_cells, self.counted
         counts = (
             [counted[slot].size for slot in recounted],
@@ -122,7 +116,7 @@ class Journal:
             [counted[slot].volatile for slot in recounted],
             [slot in with_dead_cells for slot in recounted],
         )
-        return packed(generation, slots, totals, newests, recounted, counts, short)
+        return packed(generation, slots, totals, newests, recounted, counts)
 
     def committed(self) -> None:
         """Note that the batch was written."""

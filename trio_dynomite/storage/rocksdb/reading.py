@@ -30,7 +30,7 @@ _TURN_S = 0.0005
 
 def _waits() -> int:
     """Return how often this thread has slept."""
-    return resource.getrusage(getattr(resource, "RUSAGE_THREAD", resource.RUSAGE_SELF)).ru_nvcsw
+    return resource.getrusage(resource.RUSAGE_THREAD).ru_nvcsw
 
 
 @define(eq=False)

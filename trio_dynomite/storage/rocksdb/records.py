@@ -317,7 +317,6 @@ class Book:
         """Encode the header of a long string. One that has no segments here yet gets them now."""
         stored = segments_of(record)
         if stored is None or stored.containers.owner != name or not segments.may_keep(record, stored):
-            self._disk.note_segments()
             self.cache.keep(name, record := segments.spread(record, self._new_containers(name)))
         self._unsettled.add(name)
         self._note(name, record)

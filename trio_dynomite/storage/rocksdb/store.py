@@ -55,8 +55,6 @@ from trio_dynomite.wording import quoted_text, reason_of
 _FLUSH_STAMPS, _HORIZONS, _DATABASES, ORIGIN, _HIDDEN = b"F", b"C", b"D", b"M", b"H"
 _METADATA = {Item.IDENTITY: b"I", Item.MEMBERS: b"P", Item.LIBRARIES: b"L", Item.UNCOMMITTED: b"U"}
 FORMAT = 6
-"""The data says the lowest format that it needs, so that older versions can still open it: 5 until it has had
-segments (`segments.py`), and 4 while it has no pages either (`deferred.py`)."""
 _LOOK_EVERY_S = 0.5
 _STALL_MAX_S = 0.01
 """For so long, RocksDB may delay a turn."""
@@ -115,7 +113,6 @@ class RocksStore(Store):
         self.patches.is_on_disk = True
         self._book = self._make_book()
         self._journal = self._book.journal
-        self.short_sums = self._journal.short_sums
         self._journal.counted = self.records = [Slot(self._book, slot) for slot in range(SLOTS)]
         self._flush_stamp_area = self.disk.area(_FLUSH_STAMPS)
         for key, stamp in self._flush_stamp_area.walk():
@@ -124,7 +121,7 @@ class RocksStore(Store):
         for key, stamp in self._horizon_area.walk():
             super().set_horizon(int.from_bytes(key[1:]), unpack(stamp))
         self._is_numbered = self._has_numbered = self.disk.area(_DATABASES).get(_DATABASES) is not None
-        self._journal.load()
+        short_sums = self._journal.load()
         self._book.tallies.load(self.filled(range(SLOTS)) if self._is_numbered else [])
         self._calendar.count = sum([records.volatile for records in self.records])
         self.is_restored = any(records.size for records in self.records)
@@ -135,6 +132,9 @@ class RocksStore(Store):
             for name in filter(is_hidden, list(self.marked(slot))):
                 record = self.records[slot][name]
                 self.note_marked(slot, name, record[STAMP], has_value=record[VALUE] is not None)
+        for slot in sorted(short_sums):
+            with self.beside_damage():
+                self.set_counted(slot, self.counted(slot))
 
     def _make_book(self) -> Book:
         journal = Journal(self.disk, self.sums, self.dead, self.with_dead_cells)
@@ -529,11 +529,11 @@ def _damaged(path: str, why: Exception) -> ConfigError:
 
 
 def _claim(disk: Disk, path: str, partitioner: str) -> None:
-    """Check that the data has this format and `partitioner`. Older formats are upgraded.
+    """Check that the data has a known format and this `partitioner`. Older formats are upgraded.
 
-    The third format lacks only packed bodies. Its number changes, so that older versions refuse the data."""
+    From the third on, each only adds forms of values, so just the number changes."""
     formats = [f"{at} {partitioner}".encode() for at in range(1, FORMAT + 1)]
-    first, second, _, mine, paged, segmented = formats
+    first, second, *_, mine = formats
     origin = disk.area(ORIGIN)
     theirs = origin.get(ORIGIN)
     if theirs is not None and theirs not in formats:
@@ -544,8 +544,6 @@ def _claim(disk: Disk, path: str, partitioner: str) -> None:
         upgrade_first(disk)
     if theirs == second:
         upgrade_second(disk)
-    disk.has_segments = theirs == segmented
-    disk.mark = lambda has_pages: {ORIGIN: segmented if disk.has_segments else paged if has_pages else mine}
-    if theirs not in (mine, paged, segmented):
+    if theirs != mine:
         origin.put(ORIGIN, mine)
         disk.commit()

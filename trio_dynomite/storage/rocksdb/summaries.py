@@ -8,9 +8,10 @@ They are stored in columns, because a turn that writes a thousand keys changes a
     of those with counts: number (2), records (4), tombstones (4), records in the calendar (4),
     and 1 if a collection in the slot has tombstones of elements;
     of all slots: the other 16 bytes of the digest sum;
-    of those whose sums are short (`Store.short_sums`): number (2)
+    of those whose sums are short, with only the lowest 8 bytes right: number (2)
 
-Older versions neither write nor read the last two columns. So all sums that they have written are short.
+Versions before 0.3.0 have not written the last two columns, so all their sums are short. The store
+recomputes these when it opens.
 """
 
 from collections.abc import Iterable, Sequence

@@ -12,7 +12,7 @@ import xxhash
 from trio_dynomite.data.cells import Cells, score_of
 from trio_dynomite.data.containers import MEMORY
 from trio_dynomite.data.digests import SUM_MASK
-from trio_dynomite.data.record import COUNTS, DIGEST_MASK, EXPIRES, STAMP, VALUE, Record, digest, has_body
+from trio_dynomite.data.record import COUNTS, EXPIRES, STAMP, VALUE, Record, digest, has_body
 from trio_dynomite.storage.remote.store import RemoteStore
 from trio_dynomite.testing.server import held_by, is_simulated
 
@@ -37,7 +37,7 @@ def unsound(store: Any) -> Iterator[str]:
         if len(records) != len(found):
             yield f"the count of keys in slot {slot} has drifted"
         weighed = sum([xxhash.xxh3_64_intdigest(key) * digest(record) for key, record in found])
-        if (store.sums[slot] - weighed) & (DIGEST_MASK if slot in store.short_sums else SUM_MASK):
+        if (store.sums[slot] - weighed) & SUM_MASK:
             yield f"the digest of slot {slot} has drifted"
         if store.dead[slot] != sum([record[VALUE] is None for _, record in found]):
             yield f"the count of tombstones in slot {slot} has drifted"

@@ -219,8 +219,7 @@ def replication_fields(server: Server) -> Fields:
 
 def cpu_fields(server: Server) -> Fields:
     """# CPU, in seconds."""
-    of_thread = getattr(resource, "RUSAGE_THREAD", resource.RUSAGE_SELF)  # which macOS lacks
-    kinds = (resource.RUSAGE_SELF, resource.RUSAGE_CHILDREN, of_thread)
+    kinds = (resource.RUSAGE_SELF, resource.RUSAGE_CHILDREN, resource.RUSAGE_THREAD)
     own, children, thread = map(resource.getrusage, kinds)
     return {
         "used_cpu_sys": f"{own.ru_stime:.6f}",
