@@ -1,6 +1,6 @@
 """Compiles the native core, `trio_dynomite/native/*.pyx`, when the package is built: hatchling's hook.
 
-Where that is not possible, the package is installed in plain Python, and a file in it says why. With
+Where that is not possible, the installation has only the client, and a file in it says why. With
 TRIO_DYNOMITE_NATIVE=0 the core is left out; with 1 a failure to compile is an error, in the compiler's words.
 
 `python hatch_build.py DIRECTORY` compiles the core into that directory. $CC and $CFLAGS work as usual.

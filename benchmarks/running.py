@@ -31,7 +31,6 @@ from benchmarks import (
 )
 from benchmarks.measure import Plan
 from benchmarks.tables import Figures
-from trio_dynomite.native import why_missing
 
 TOP = Path(__file__).parents[1]
 PARTS: Mapping[str, Callable[[Plan], Figures]] = {
@@ -81,12 +80,11 @@ def prepare() -> None:
 def programs() -> str:
     """The versions of the measured programs."""
     commit = _output("git", "describe", "--always", "--dirty") if shutil.which("git") else ""
-    core = "without" if why_missing() else "with"
     valkey, redis = (
         _output(program, "--version").partition("v=")[2].partition(" ")[0]
         for program in (servers.valkey_program(), "redis-server")
     )
-    ours = f"trio-dynomite {trio_dynomite.__version__} (commit {commit or 'unknown'}) {core} its native core"
+    ours = f"trio-dynomite {trio_dynomite.__version__} (commit {commit or 'unknown'})"
     return f"{ours}, Valkey {valkey} and redis-server {redis}"
 
 

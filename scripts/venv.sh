@@ -16,14 +16,6 @@ wanted="$(cat pyproject.toml scripts/venv.sh scripts/versions.* | cksum) $PWD $v
 core="$(cat hatch_build.py trio_dynomite/native/*.pyx trio_dynomite/native/*.px[di] | cksum)"
 unfinished="$venv/.unfinished"
 began="$venv/.began"
-missing=trio_dynomite/native/missing.txt
-
-# Where the core could not be compiled, the compiler or the headers may have been installed since.
-tools() {
-    if [ -f "$missing" ]; then
-        echo " ${TRIO_DYNOMITE_NATIVE-} $(command -v cc gcc clang)" /usr/include/python3*/Python.h
-    fi
-}
 
 count() {
     ls -d "$@" 2>/dev/null | wc -l
@@ -62,6 +54,7 @@ install() {
 }
 
 recent='import sys; sys.exit(sys.version_info < (3, 14))'
+has_headers='import os, sys, sysconfig; sys.exit(not os.path.exists(sysconfig.get_path("include") + "/Python.h"))'
 
 # The first Python that is recent enough and can do what the argument says. rocksdict has no build for 3.15.
 find_python() {
@@ -89,7 +82,7 @@ make_venv() {
 }
 
 if [ "$(cat "$stamp" 2>/dev/null || true)" = "$wanted" ] && "$venv/bin/python" -c '' 2>/dev/null; then
-    if [ "$(cat "$venv/.native" 2>/dev/null || true)" = "$core$(tools)" ]; then
+    if [ "$(cat "$venv/.native" 2>/dev/null || true)" = "$core" ]; then
         exit 0
     fi
     echo "Compiling the native core" >&2
@@ -99,11 +92,14 @@ else
     if [ -f "$unfinished" ] || ! "$venv/bin/python" -c "import pip._internal.cli.main; $recent" 2>/dev/null; then
         make_venv
     fi
+    if ! "$venv/bin/python" -c "$has_headers"; then
+        echo "Nodes need their native core, which is compiled with Python's headers. These are missing;" \
+            "on Debian and Ubuntu: apt-get install python3.14-dev" >&2
+        exit 2
+    fi
     touch "$unfinished"
     echo "Installing trio-dynomite and what it needs into $venv" >&2
-    if [ "${TRIO_DYNOMITE_NATIVE-}" != 0 ]; then
-        echo "The first time, this compiles the native core, and takes about two minutes on two cores" >&2
-    fi
+    echo "The first time, this compiles the native core, and takes about two minutes on two cores" >&2
     "$venv/bin/python" scripts/versions.py "$versions" "$@" > "$venv/versions.txt"
     if [ "$versions" = newest ]; then
         export PIP_UPGRADE=1 PIP_UPGRADE_STRATEGY=eager
@@ -115,15 +111,8 @@ else
     install --upgrade 'pip>=25.1'
 fi
 
-if ! install --editable . "$@"; then
-    if [ -n "${TRIO_DYNOMITE_NATIVE-}" ]; then exit 1; fi
-    # The core may need a compiler from PyPI, which takes half a gigabyte while it is in use.
-    echo "Trying again without the native core" >&2
-    TRIO_DYNOMITE_NATIVE=0 install --editable . "$@"
-fi
+export TRIO_DYNOMITE_NATIVE=1 # so that a failure to compile is an error
+install --editable . "$@" || exit 1
 rm -f "$unfinished"
 echo "$wanted" > "$stamp"
-echo "$core$(tools)" > "$venv/.native"
-if [ -f "$missing" ]; then
-    echo "Going on in plain Python, which is slower: $(cat "$missing")" >&2
-fi
+echo "$core" > "$venv/.native"

@@ -30,14 +30,14 @@ def folder() -> TemporaryDirectory[str]:
     return TemporaryDirectory(prefix="trio-dynomite-", dir=_TMPFS)
 
 
-def rocks_store(slot_of: Callable[[bytes], int], *, has_core: bool = True) -> RocksStore:
+def rocks_store(slot_of: Callable[[bytes], int]) -> RocksStore:
     """A new store on disk. The newest few are open, older ones are closed and gone."""
     while len(_open) >= _OPEN_MAX:
         store, gone = _open.popleft()
         store.close()
         gone.cleanup()
     place = folder()
-    store = open_store(place.name, slot_of, "of a test", tuning=BOTH_FORMS, has_core=has_core)
+    store = open_store(place.name, slot_of, "of a test", tuning=BOTH_FORMS)
     _open.append((store, place))
     return store
 

@@ -7,7 +7,7 @@ from trio_dynomite.testing.sim_cluster import SimCluster
 CREATE = "FT.CREATE items PREFIX 1 item: SCHEMA color TAG price NUMERIC SORTABLE"
 SHARDED = "a1 a2 b1 b2 c1 c2"
 on_each_storage = pytest.mark.parametrize(
-    ("storage", "has_core"), [("memory", True), ("memory", False), ("rocksdb", True), ("rocksdb", False)]
+    ("storage", "uses_core"), [("memory", True), ("memory", False), ("rocksdb", True), ("rocksdb", False)]
 )
 
 

@@ -7,7 +7,7 @@ from typing import Any
 from trio_dynomite.data.effect import FIELDS, PATCH
 from trio_dynomite.data.stamp import HybridClock
 from trio_dynomite.storage.keyspace import StoreKeyspace
-from trio_dynomite.storage.memory import MemoryStore, memory_store
+from trio_dynomite.storage.memory import MemoryStore, NativeStore
 from trio_dynomite.storage.native_keyspace import keyspace_class
 from trio_dynomite.topology.partitioner import redis_slot
 
@@ -22,7 +22,7 @@ def memory_keyspace(now_ms: int = NOW_MS, *, is_python: bool = False, **options:
     """An empty keyspace; `options` are its fields."""
     clock = HybridClock(1)
     clock.advance(now_ms)
-    store = (MemoryStore if is_python else memory_store)(redis_slot)
+    store = (MemoryStore if is_python else NativeStore)(redis_slot)
     return keyspace_class(store)(store, clock, clock.next(), rng=Random(1), may_block=True, **options)
 
 

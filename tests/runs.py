@@ -14,7 +14,6 @@ import time
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
-from glob import glob
 from io import StringIO
 from pathlib import Path
 from tempfile import TemporaryFile
@@ -68,9 +67,7 @@ def _ignoring(*paths: str) -> list[str]:
     return [f"--ignore={path}" for path in paths]
 
 
-_CAN_SANITIZE = os.environ.get("TRIO_DYNOMITE_NATIVE") != "0" and all(
-    map(shutil.which, ("gcc", "python3.14-config"))
-)
+_CAN_SANITIZE = all(map(shutil.which, ("gcc", "python3.14-config")))
 _SANITIZED = (
     "tests/conformance/test_native.py",
     "tests/properties/test_native_bodies.py",
@@ -93,18 +90,6 @@ SANITIZED = Part(
     program=("sh", "scripts/sanitized.sh", *_PYTEST, "-s"),
 )
 SIMULATIONS = Part("simulations", ["tests/sim"], workers=2)
-# Other tests of storage, and of modules, make their stores without the core anyhow.
-WITHOUT_CORE = Part(
-    "without core",
-    [
-        *("tests/unit/coordinator", "tests/unit/cluster", "tests/unit/server"),
-        *sorted(glob("tests/unit/storage/test_snapshot*.py")),
-        *_ignoring("tests/unit/cluster/hints", "tests/unit/cluster/repair"),
-        *_ignoring("tests/unit/coordinator/test_module_writes.py"),
-    ],
-    workers=2,
-    program=("env", "TRIO_DYNOMITE_NATIVE=0", sys.executable, *_PYTEST),
-)
 INTEGRATION = Part("integration", ["tests/integration", *_ignoring(_CHAOS)], workers=3, niceness=0)
 OTHERS = Part(
     "others",
@@ -131,13 +116,12 @@ QUICK = Part(
     niceness=0,
 )
 CHOSEN = Part("chosen", niceness=0)
-PARTS = (RUFF, MYPY, SANITIZED, SIMULATIONS, WITHOUT_CORE, INTEGRATION, OTHERS, CHAOS, QUICK, CHOSEN)
+PARTS = (RUFF, MYPY, SANITIZED, SIMULATIONS, INTEGRATION, OTHERS, CHAOS, QUICK, CHOSEN)
 
 
 def shortened(part: Part) -> Part:
     """The part as the short run has it."""
-    marks = _QUICK_ONES if part is WITHOUT_CORE else "not thorough"
-    name, tests = f"{part.name}, short", ["-m", marks, *part.tests]
+    name, tests = f"{part.name}, short", ["-m", "not thorough", *part.tests]
     return evolve(part, name=name, tests=tests, sizes=SHORTER, installs=needs.SMALL_ONLY)
 
 
@@ -294,7 +278,7 @@ def run_whole(is_short: bool) -> list[Result]:
     def sized(*parts: Part) -> list[Part]:
         return [shortened(one) if is_short and one.is_pytest else one for one in parts]
 
-    computing, later = sized(MYPY, *[SANITIZED] * _CAN_SANITIZE, SIMULATIONS, WITHOUT_CORE), StringIO()
+    computing, later = sized(MYPY, *[SANITIZED] * _CAN_SANITIZE, SIMULATIONS), StringIO()
     with ThreadPoolExecutor() as pool:
         beside = pool.submit(lambda: [run_beside(one, later) for one in computing])
         results = [*map(run_part, sized(RUFF, INTEGRATION, OTHERS)), *beside.result()]

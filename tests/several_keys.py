@@ -15,7 +15,7 @@ CLUSTERS: dict[str, dict[str, Any]] = {
     "six nodes": {"nodes": SIX},
     "one rack": {"nodes": "a1 a2 a3"},
     "five racks": {"nodes": "a1 b1 c1 d1 e1"},
-    "Python": {"has_core": False},
+    "Python": {"uses_core": False},
     "disks": {"storage": "disk"},
     "Redis": {"storage": "redis"},
 }

@@ -38,6 +38,9 @@ def main(argv: Sequence[str] | None = None) -> int:
 
         return command_line.run(arguments)
     except ModuleNotFoundError as missing:
+        if (missing.name or "").startswith("trio_dynomite.native."):
+            sys.stderr.write(f"{_without_core()}\n")
+            return 2
         if missing.name is None or missing.name.startswith("trio_dynomite"):
             raise
         sys.stderr.write(f"{_elsewhere(missing.name)}\n")
@@ -48,6 +51,16 @@ def _is_tool(arguments: Sequence[str]) -> bool:
     """Whether a command of `cli` was typed, to which signals do what they do to any tool."""
     module = arguments[0].replace("-", "_") if arguments else ""
     return os.path.isfile(os.path.join(_HERE, "cli", f"{module}.py"))
+
+
+def _without_core() -> str:
+    """The refusal of an installation that has only the client. `hatch_build.py` has left the reason."""
+    try:
+        with open(os.path.join(_HERE, "native", "missing.txt"), encoding="utf-8") as note:
+            reason = note.read().strip()
+    except OSError:
+        reason = "the native core is not compiled"
+    return f"This installation has only the client, because {reason}. Mend that, and install it again."
 
 
 def _elsewhere(missing: str) -> str:

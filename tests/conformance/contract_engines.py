@@ -25,7 +25,6 @@ from trio_dynomite.data.record import (
     made,
 )
 from trio_dynomite.data.stamp import HybridClock
-from trio_dynomite.native import why_missing
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.memory import MemoryStore, NativeStore
 from trio_dynomite.storage.native_keyspace import keyspace_class
@@ -116,7 +115,6 @@ class RocksEngine(Here):
 
     partitioner: ClassVar[str] = "of the contract"
     outlives: bool = True
-    has_core: bool = True
     places: list[TemporaryDirectory[str]] = field(factory=list)
     stores: list[Store] = field(factory=list)
 
@@ -132,7 +130,6 @@ class RocksEngine(Here):
             self.partitioner,
             tuning=BOTH_FORMS,
             cache_bytes=1500,  # a few records
-            has_core=self.has_core,
         )
         self.stores.append(store)
         return store
@@ -157,14 +154,12 @@ class RocksEngine(Here):
 
 ON_REDIS = [f"redis {kind}" for kind in KINDS]
 ON_SERVERS = [*ON_REDIS, "memcached"]
-ENGINES: dict[str, Callable[[], Engine]] = {"memory": MemoryEngine, "rocksdb": RocksEngine}
-if not why_missing():
-    ENGINES["memory native"] = lambda: MemoryEngine(NativeStore)
-    ENGINES["rocksdb without core"] = lambda: RocksEngine(has_core=False)
-ENGINES |= {
-    name: lambda kind=kind: RedisEngine(kind, has_core=kind == KINDS[0])
-    for name, kind in zip(ON_REDIS, KINDS, strict=True)
+ENGINES: dict[str, Callable[[], Engine]] = {
+    "memory": MemoryEngine,
+    "memory native": lambda: MemoryEngine(NativeStore),
+    "rocksdb": RocksEngine,
 }
+ENGINES |= {name: lambda kind=kind: RedisEngine(kind) for name, kind in zip(ON_REDIS, KINDS, strict=True)}
 ENGINES["memcached"] = MemcachedEngine
 
 

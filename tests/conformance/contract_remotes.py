@@ -12,13 +12,11 @@ from attrs import define, field
 
 from tests.servers import MEMCACHED, connected, shared
 from tests.unit.storage.redis.sync_connection import SyncConnection
-from trio_dynomite.native import why_missing
 from trio_dynomite.protocol.memcached_replies import MetaReplyScanner
 from trio_dynomite.protocol.resp_replies import ReplyScanner
 from trio_dynomite.storage.memcached.driver import MemcachedDriver
 from trio_dynomite.storage.redis.driver import RedisDriver
 from trio_dynomite.storage.redis.library import load_step
-from trio_dynomite.storage.remote.in_core import listed_store_class
 from trio_dynomite.storage.remote.listed import ListedStore
 from trio_dynomite.storage.remote.store import RemoteStore
 from trio_dynomite.storage.remote.unlisted import UnlistedStore
@@ -124,8 +122,6 @@ class RemoteEngine:
 class RedisEngine(RemoteEngine):
     """A Redis or a Valkey."""
 
-    has_core: bool = True
-
     def empty(self) -> None:
         """As in `RemoteEngine`; the functions are loaded."""
         self.wire.ask("FLUSHALL")
@@ -136,9 +132,9 @@ class RedisEngine(RemoteEngine):
 
     def make(self, slot_of: SlotOf) -> ListedStore:
         """As in `RemoteEngine`."""
-        driver = RedisDriver(slot_of, self.has_core and not why_missing())
-        make = listed_store_class(has_core=self.has_core)
-        store = make(slot_of, driver=driver, cache_bytes=CACHE_BYTES, now_ms=lambda: NOW_MS)
+        store = ListedStore(
+            slot_of, driver=RedisDriver(slot_of), cache_bytes=CACHE_BYTES, now_ms=lambda: NOW_MS
+        )
         store.connection = self.wire
         return store
 

@@ -3,7 +3,6 @@ without."""
 
 import socket
 from contextlib import suppress
-from functools import partial
 from random import Random
 from typing import Any
 
@@ -69,8 +68,8 @@ class NativeSubject:
             NodeSettings(name=f"n{at}", rack=f"r{at}", client_port=at, peer_port=10 + at, admin_port=20 + at)
             for at in (1, 2)
         )
-        in_memory = NativeStore if self.is_native else MemoryStore
-        make_store = partial(rocks_store, has_core=self.is_native) if self.is_queue else in_memory
+        # On a plain store, Python's functions run every command.
+        make_store = (rocks_store if self.is_queue else NativeStore) if self.is_native else MemoryStore
         cluster = Cluster(partitioner=self.partitioner, primaries="one rack" if self.is_queue else "spread")
         own = {"limits": self.limits, "nodes": nodes}
         raw = assemble(

@@ -8,14 +8,13 @@ from attrs import define, field
 from trio_dynomite.commands.scripting.calls import NOT_ALLOWED, Calls
 from trio_dynomite.commands.scripting.function_commands import function_command
 from trio_dynomite.commands.scripting.host import ScriptHost
-from trio_dynomite.commands.scripting.machine import LUA_LIBRARY
 from trio_dynomite.commands.scripting.script_commands import script_command
 from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.coordinator.execute import Executor
 from trio_dynomite.errors import CommandError
-from trio_dynomite.native import lua_bridge
 from trio_dynomite.protocol.replies import OK, ZERO, error
+from trio_dynomite.server.lua import lua_bridge
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.undo import Undo
 
@@ -32,7 +31,7 @@ def beyond(spec: CommandSpec, args: list[bytes], resp: int) -> bytes:
 def make_host(**more: Any) -> ScriptHost:
     """A host that is no part of a cluster, as the server that it is compared with."""
     calls = Calls(lookup, beyond=beyond)
-    more.setdefault("make_bridge", lua_bridge(LUA_LIBRARY))
+    more.setdefault("make_bridge", lua_bridge())
     return ScriptHost(calls=calls, clock=time.monotonic, begin_undo=Undo, **more)
 
 

@@ -6,7 +6,6 @@ import pytest
 
 from tests.conformance.native_subject import NativeSubject, encoded, replies
 from tests.conformance.oracle import Connection
-from trio_dynomite.native import why_missing
 
 MAKING = """
 SET s value|SET n 5|RPUSH l a b|HSET h f v|SADD t a b|ZADD z 1 a|XADD x 1-1 f v|PFADD p a|GEOADD g 13 38 a
@@ -40,8 +39,6 @@ def counts(valkey: Connection) -> tuple[int, int]:
 
 @pytest.mark.parametrize("is_native", [False, True], ids=["Python", "core"])
 def test_info_keyspace_hits_and_misses_equal_valkeys(valkey: Connection, is_native: bool) -> None:
-    if is_native and why_missing() is not None:
-        pytest.skip(f"no native core: {why_missing()}")
     subject, differ = NativeSubject(is_native), list[str]()
     try:
         wire = subject.connect()

@@ -21,13 +21,10 @@ from tests.engines import MakeStore, rocks_store
 from tests.search import settings_for
 from trio_dynomite.cluster.links.joint_frames import has_gaps
 from trio_dynomite.config.settings import Limits
-from trio_dynomite.native import why_missing
 from trio_dynomite.protocol.frames import encode_body
 from trio_dynomite.storage import snapshot
 from trio_dynomite.storage.memory import NativeStore
 from trio_dynomite.testing.sim_cluster import SimCluster
-
-pytestmark = pytest.mark.skipif(why_missing() is not None, reason=f"no native core: {why_missing()}")
 
 BY_CHANCE = (b"OBJECT", b"RANDOMKEY", b"HRANDFIELD", b"SRANDMEMBER", b"ZRANDMEMBER", b"SPOP")
 """Their replies may differ between two stores."""
@@ -220,7 +217,7 @@ def test_snapshot_that_the_core_has_encoded_has_every_record(seed: int, is_loade
 @pytest.mark.parametrize("seed", range(3))
 def test_replicas_with_and_without_the_core_merge_its_effects_on_collections(seed, storage) -> None:
     cluster = SimCluster("a1 b1", storage=storage, settings={"cluster.primaries": "one rack"})
-    cluster.add("c1", has_core=False)
+    cluster.add("c1", uses_core=False)
     cluster.edit("a1 b1 c1")
     cluster.start()
     cluster.wait_settled()

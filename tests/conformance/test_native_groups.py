@@ -8,9 +8,7 @@ from tests.conformance.native_subject import NativeSubject, asked, encoded, hear
 from trio_dynomite.cluster.replication.batch import Batch
 from trio_dynomite.coordinator.replication.sending import Sender
 from trio_dynomite.model import Level
-from trio_dynomite.native import why_missing
 
-pytestmark = pytest.mark.skipif(why_missing() is not None, reason=f"no native core: {why_missing()}")
 PADDING = b"x" * 500
 SCRIPT = encoded((b"EVAL", b"return redis.call('INCR', KEYS[1])", b"1", b"jobs", PADDING))
 

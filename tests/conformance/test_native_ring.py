@@ -7,14 +7,9 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from trio_dynomite.data.databases import commit_log_of, hidden_prefix, name_of
-from trio_dynomite.native import why_missing
+from trio_dynomite.native.ring import Ring, slot_function
 from trio_dynomite.topology.hashes import HASHES
 from trio_dynomite.topology.partitioner import make
-
-if why_missing():
-    pytest.skip(f"there is no native core: {why_missing()}", allow_module_level=True)
-
-from trio_dynomite.native.ring import Ring, slot_function
 
 PIECES = st.binary(max_size=9) | st.sampled_from([b"{", b"}", b"|", b"{}", b"\xff{db1}", b"\xff"])
 NAMES = st.builds(name_of, st.sampled_from([0, 0, 3]), st.lists(PIECES, max_size=5).map(b"".join))

@@ -10,15 +10,10 @@ import trustme
 from attrs import define, field
 
 from tests.conformance.native_subject import NativeSubject
-from trio_dynomite.native import why_missing
+from trio_dynomite.native.tls import Tls
 from trio_dynomite.network.hub.channel import Channel
 from trio_dynomite.network.hub.tls import TlsPipe
 from trio_dynomite.node.sockets import open_client
-
-if why_missing():
-    pytest.skip(f"there is no native core: {why_missing()}", allow_module_level=True)
-
-from trio_dynomite.native.tls import Tls
 
 PLAIN, DIRECT, BY_PYTHON = "plain text", "OpenSSL itself", "Python's ssl"
 

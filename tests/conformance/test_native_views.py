@@ -17,7 +17,7 @@ from tests.writes import EVERYTHING, HASH, SET, SORTED_SET, Site, delete, expire
 from trio_dynomite.data.digests import SUM_MASK
 from trio_dynomite.data.effect import FIELDS, Flat
 from trio_dynomite.data.stamp import NODE_BITS, horizon_at
-from trio_dynomite.native import compiled, why_missing
+from trio_dynomite.native.effects import Effects
 from trio_dynomite.storage import expiry
 from trio_dynomite.storage.memory import MemoryStore, NativeStore
 from trio_dynomite.storage.store import Store
@@ -25,7 +25,6 @@ from trio_dynomite.storage.tombstones import raise_horizon, slots_with_garbage
 from trio_dynomite.testing.storms.soundness import plain, unsound
 
 pytestmark = [
-    pytest.mark.skipif(why_missing() is not None, reason=f"no native core: {why_missing()}"),
     pytest.mark.filterwarnings("ignore:Generating overly large repr"),
     pytest.mark.usefixtures("few_slots"),
 ]
@@ -49,7 +48,7 @@ def conversation(make_store: type[Store], requests: list[Request], pauses: list[
     site, replica = Site(1, 0, make_store), Site(2, 0, make_store).keyspace.store
     ks = site.keyspace
     ks.clock.last, ks.store.written, events = site.id, [], listen(ks)
-    ks.effects = effects = compiled("effects", "Effects", list)() if make_store is NativeStore else []
+    ks.effects = effects = Effects() if make_store is NativeStore else []
     ks.store.on_new = lambda key: events.append(("new", key))
     subject, replies, now_ms = Subject(ks, lambda now_ms: None), [], NOW_MS
     for at, request in enumerate(requests):

@@ -8,9 +8,6 @@ import pytest
 
 from tests.conformance.native_subject import NativeSubject, replies
 from tests.fuzz.spoiling import RUNS, spoil
-from trio_dynomite.native import why_missing
-
-pytestmark = pytest.mark.skipif(why_missing() is not None, reason=f"no native core: {why_missing()}")
 
 REQUESTS = (
     b"""

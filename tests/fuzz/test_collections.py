@@ -1,6 +1,7 @@
 """Malformed effects on collections: the native core refuses or merges them, and its records stay sound."""
 
 from contextlib import nullcontext, suppress
+from functools import partial
 from random import Random
 
 import msgspec
@@ -27,11 +28,9 @@ from trio_dynomite.data.effect import (
 from trio_dynomite.data.record import COUNTS
 from trio_dynomite.data.stamp import NODE_MASK, pack
 from trio_dynomite.data.uses import uses_of_effects
-from trio_dynomite.native import why_missing
 from trio_dynomite.storage.store import Store
 
 pytestmark = [
-    pytest.mark.skipif(why_missing() is not None, reason=f"no native core: {why_missing()}"),
     pytest.mark.usefixtures("few_slots"),
 ]
 CHANGES = [
@@ -124,7 +123,7 @@ def test_keys_and_uses_of_spoilt_effects_are_those_that_python_finds() -> None:
 
 
 def test_spoilt_operations_on_rocksdb_have_the_outcome_that_they_have_in_python() -> None:
-    stores = [rocks_store(lambda key: 0, has_core=has_core) for has_core in (True, False)]
+    stores = [rocks_store(lambda key: 0) for _ in range(2)]
     source = memory_keyspace()
     for line in (b"RPUSH list" + b" element" * 20, b"XADD stream 5-1 f v", b"LPUSH list d e", b"RPOP list"):
         Subject(source, lambda now_ms: None)(*line.split())
@@ -134,13 +133,14 @@ def test_spoilt_operations_on_rocksdb_have_the_outcome_that_they_have_in_python(
 
     def outcome(store: Store, key: bytes, heard: list[Flat], spoilt: bytes) -> object:
         *before, last = [[kind, 0, key, clock, *rest] for kind, _, _, clock, *rest in heard]
+        read = store.read_effects if store is stores[0] else partial(Store.read_effects, store)
         for effect in before:
-            store.apply(*store.read_effects(memoryview(_encode([source.clock.last & NODE_MASK, effect]))))
+            store.apply(*read(memoryview(_encode([source.clock.last & NODE_MASK, effect]))))
             store.commit()
         assert is_on_disk(store.get(0, key)[COUNTS])
         try:
             last[4] = msgspec.msgpack.decode(spoilt)
-            store.apply(*store.read_effects(memoryview(_encode([source.clock.last & NODE_MASK, last]))))
+            store.apply(*read(memoryview(_encode([source.clock.last & NODE_MASK, last]))))
             return repr(pack_record(store.get(0, key)))  # NaN is not equal to itself
         except Exception as error:  # it ends the peer's connection
             return type(error)

@@ -7,9 +7,8 @@ import pytest
 from tests.fuzz.spoiling import RUNS, spoil, spoil_packed
 from trio_dynomite.cluster.links import long_frames
 from trio_dynomite.data.effect import CELLS, PUT, RECORD, WHOLE
-from trio_dynomite.native import why_missing
 from trio_dynomite.protocol.frames import MISTAKES, decode_body, encode_body
-from trio_dynomite.storage.memory import memory_store
+from trio_dynomite.storage.memory import NativeStore
 
 STAMP, ENTRY_ID = bytes(11) + b"\1", bytes(15) + b"\1"
 GROUP = [b"g", [ENTRY_ID, 1, [[ENTRY_ID, b"c", 5, 1]] * 17, [[b"c", 5, 5]]]]
@@ -32,12 +31,11 @@ FRAME = [
 ]
 
 
-@pytest.mark.skipif(bool(why_missing()), reason="needs the native core")
 def test_a_damaged_long_frame_is_decoded_or_refused(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(long_frames, "LONG", 16)
     monkeypatch.setattr(long_frames, "_A_STEP", 8)
     read, rng, whole, decoded = (
-        long_frames.reader_in_steps(memory_store(len)),
+        long_frames.reader_in_steps(NativeStore(len)),
         Random(1),
         encode_body(FRAME),
         0,

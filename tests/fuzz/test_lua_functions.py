@@ -10,9 +10,7 @@ import pytest
 
 from tests.fuzz.spoiling import RUNS, spoil
 from trio_dynomite.commands.scripting import machine
-from trio_dynomite.native import lua_bridge, why_missing
-
-pytestmark = pytest.mark.skipif(why_missing() is not None, reason=f"no native core: {why_missing()}")
+from trio_dynomite.server.lua import lua_bridge
 
 SCRIPTS = {
     b"json": b"local value = cjson.decode(ARGV[1]) return {cmsgpack.pack(value), cjson.encode(value)}",
@@ -46,7 +44,7 @@ def a_reply(rng: Random) -> bytes:
 @pytest.fixture
 def machines() -> Iterator[list[machine.Machine]]:
     """One with the C functions, and one without."""
-    bridge = lua_bridge(machine.LUA_LIBRARY)
+    bridge = lua_bridge()
     assert bridge is not None
     made = []
     for make_bridge in (bridge, None):

@@ -12,10 +12,10 @@ from tests.unit.cluster.peer_subject import A, B, Pair, Pipe, acquainted
 from trio_dynomite.cluster.connections.incoming import Incoming
 from trio_dynomite.cluster.links.frame_queue import FrameQueue
 from trio_dynomite.cluster.links.link import Link
-from trio_dynomite.cluster.links.packed import entries_reader, framed
 from trio_dynomite.membership.member import encode_member
 from trio_dynomite.model import Level
-from trio_dynomite.native import why_missing
+from trio_dynomite.native.frames import framed
+from trio_dynomite.native.packed import read_entries
 from trio_dynomite.protocol.frames import PROTOCOL, FrameReader, Kind, encode
 from trio_dynomite.protocol.messages import (
     Ack,
@@ -109,7 +109,6 @@ def test_nonsense_from_a_peer_ends_its_connection_at_most(opener: bool) -> None:
     assert all([passes_check(coordinator.store, slot) for slot in range(SLOTS)])
 
 
-@pytest.mark.skipif(why_missing() is not None, reason=f"no native core: {why_missing()}")
 @pytest.mark.parametrize("opener", [True, False], ids=["of who asks", "of who answers"])
 def test_the_core_decodes_frames_as_python_does_or_leaves_them(opener: bool) -> None:
     pair, there, _ = acquainted()
@@ -126,7 +125,7 @@ def test_the_core_decodes_frames_as_python_does_or_leaves_them(opener: bool) -> 
 
         messages, rest = read_usual(store, forms, data)
 
-        reader = FrameReader(read_effects=store.read_effects, read_entries=entries_reader())
+        reader = FrameReader(read_effects=store.read_effects, read_entries=read_entries)
         expected = [read(*frame) for frame in reader.feed(data.removesuffix(rest))]
         assert data.endswith(rest), seed
         assert not reader.rest, seed

@@ -4,18 +4,14 @@ from collections.abc import Callable
 from functools import cache
 from typing import Any
 
-import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from trio_dynomite.data.effect import PUT
-from trio_dynomite.native import why_missing
 from trio_dynomite.protocol.frames import MISTAKES
-from trio_dynomite.storage.memory import MemoryStore, memory_store
+from trio_dynomite.storage.memory import MemoryStore, NativeStore
 from trio_dynomite.storage.store import Store
 from trio_dynomite.topology import partitioner
-
-pytestmark = pytest.mark.skipif(why_missing() is not None, reason=f"no native core: {why_missing()}")
 
 KNOWN = [b"", b"a", b"{a}b", b"k" * 300]
 KEYS = st.sampled_from(KNOWN) | st.binary(max_size=40)
@@ -26,7 +22,7 @@ QUESTIONS = st.lists(KEYS | st.lists(KEYS, max_size=4) | NONSENSE | st.lists(KEY
 @cache
 def stores() -> tuple[Store, Store]:
     slot_of = partitioner.make("slots", "").slot
-    both = memory_store(slot_of), MemoryStore(slot_of)
+    both = NativeStore(slot_of), MemoryStore(slot_of)
     for store in both:
         for clock, key in enumerate(KNOWN, 1):
             store.apply(1, [PUT, slot_of(key), key, clock, b"value", 0])

@@ -6,9 +6,6 @@ import pytest
 
 from tests.conformance.native_subject import NativeSubject, heard, together
 from tests.fuzz.spoiling import RUNS
-from trio_dynomite.native import why_missing
-
-pytestmark = pytest.mark.skipif(why_missing() is not None, reason=f"no native core: {why_missing()}")
 
 WAITS = [
     *["BRPOP L L T", "BLPOP L T", "BZPOPMIN Z L T", "BZPOPMAX Z T", "BLMOVE L L LEFT RIGHT T"],

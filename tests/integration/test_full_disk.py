@@ -105,11 +105,9 @@ def test_write_that_a_full_disk_refused_is_stored_once_there_is_room(
     assert node.command("GET", "after") == b"1"
 
 
-@pytest.mark.parametrize("has_core", ["1", "0"])
 def test_no_write_is_acknowledged_that_the_disk_has_refused(
-    make_cluster: MakeCluster, tmp_path: Path, has_core: str, monkeypatch: pytest.MonkeyPatch
+    make_cluster: MakeCluster, tmp_path: Path
 ) -> None:
-    monkeypatch.setenv("TRIO_DYNOMITE_NATIVE", has_core)
     (node,) = make_cluster({"dc1": [1]}, settings(tmp_path, 0, "rocksdb"))
     resource.prlimit(node.pid, resource.RLIMIT_FSIZE, (200_000, resource.RLIM_INFINITY))
     node.command("SET", "small", "x")

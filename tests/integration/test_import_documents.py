@@ -5,19 +5,13 @@ from pathlib import Path
 from random import Random
 
 import pytest
-import trio
 
 from tests.documents import ENCODINGS, payload
 from tests.integration import forking
 from tests.integration.moving import following, outcome_of, run, serving, stop
-from tests.integration.test_json import MODULE, SINGLE, TOO_DEEP, needs_module, rdb
+from tests.integration.test_json import MODULE, SINGLE, needs_module, rdb
 from tests.integration.test_modules import sections
-from tests.integration.test_upgrade import start_released
-from tests.released import FOURTH
 from tests.servers import VALKEY, binary_of
-from trio_dynomite.cli.migration import target
-from trio_dynomite.cli.migration.entries import Entry
-from trio_dynomite.client.options import Options
 from trio_dynomite.testing.local import HOST, wait_until
 
 pytestmark = pytest.mark.integration
@@ -70,16 +64,3 @@ def test_busy_document_skips_copies_but_not_the_last(make_cluster, hold_ports, t
     assert node.command("JSON.GET", "large", ".n") == b"%d" % (rounds + 1)
     assert status["copied_whole"] < rounds
     assert (code, [one["key"] for one in status["rounded"]], status["overwritten"]) == (1, ["long"], 0)
-
-
-def test_node_of_0_4_0_gets_the_documents_of_a_backup(make_cluster):
-    node = start_released(make_cluster(SINGLE, start=False), FOURTH)["node1"]
-
-    async def restore():
-        async with target.opened(Options(seeds=((HOST, node.port),)), print) as cluster:
-            cluster.is_restoring = True
-            await cluster.inspect()
-            await cluster.put([Entry(0, b"deep", TOO_DEEP), Entry(0, b"document", ENCODINGS["3"])])
-            return cluster.written, cluster.refused
-
-    assert (trio.run(restore), node.command("DBSIZE")) == ((2, {}), 2)

@@ -103,34 +103,23 @@ def test_backup_returns_also_the_values_that_no_command_reads(make_cluster, tmp_
 
 
 @pytest.mark.thorough
-def test_commands_wait_for_the_last_upgrade_and_then_read_what_was_imported(make_cluster, tmp_path):
-    cluster = make_cluster(start=False)
+def test_documents_that_an_older_release_has_imported_can_be_read_and_changed(make_cluster, tmp_path):
+    cluster = make_cluster(
+        {"dc1": [1, 1, 1]}, {"storage": {"engine": "rocksdb", "path": str(tmp_path)}}, start=False
+    )
     for node in cluster:
         run_released(node, code_of(FOURTH))
     cluster.start()
-    first, second, last = cluster
-    with client(first, QUORUM) as db:
+    with client(cluster["node1"], QUORUM) as db:
         for key, value in {**ENCODINGS, "large": payload(3, LARGE.encode())}.items():
             db.restore(key, 0, value)
 
-    def upgrade(node):
+    for node in cluster:
         node.stop()
-        if node is last:  # a member that is down is no reason to refuse
-            wait_until(lambda: first.command("JSON.NUMINCRBY", "large", ".n", 1) == b"1", "a write")
         node.variables.clear()
-        node.start()
-        node.wait_ready()
-        cluster.wait_connected()
+    cluster.start()
 
-    for node in (first, second):
-        upgrade(node)
-        assert "upgrade all nodes to 0.5.0" in str(node.command("JSON.GET", "3"))
-    assert str(first.command("JSON.GET", "3")).startswith("ERR node3 runs a version")
-    (tmp_path / "dump.rdb").write_bytes(rdb({key_led_by(cluster, last): TOO_DEEP}))
-    assert imported(tmp_path / "dump.rdb", first)[0] == 1
-    upgrade(last)
-
-    for number, node in enumerate(cluster, 2):
+    for number, node in enumerate(cluster, 1):
         with client(node, QUORUM) as db:
             assert db.json().numincrby("large", ".n", 1) == number
         assert {node.command("JSON.GET", key) for key in ENCODINGS} == {TEXT}

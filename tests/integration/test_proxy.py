@@ -11,7 +11,6 @@ from redis import Redis
 from tests.integration import forking, setups
 from tests.integration.manual import WITH_PROXY, Reader
 from tests.integration.setups import proxy
-from tests.released import FOURTH, code_of, run_released
 from tests.servers import listens
 from trio_dynomite.client.sync import Dynomite
 from trio_dynomite.testing.local import LocalNode, held_ports, wait_until
@@ -115,14 +114,6 @@ def test_a_proxy_says_why_it_cannot_start():
         assert "follows the nodes" in refusal("--set", "access.requirepass=mine")
         with socket.create_server(("127.0.0.1", 0)) as taken:
             assert "cannot listen" in forking.run("proxy", "--port", str(taken.getsockname()[1])).stderr
-        old = setup.nodes[2]
-        old.stop()
-        run_released(old, code_of(FOURTH))
-        setup.start()
-        assert "node3: it runs a version before 0.5.0" in refusal()
-        assert "before 0.5.0" in refusal(
-            "--seeds", f"127.0.0.1:{old.peer_port}", "--secret-file", "cluster.secret"
-        )
 
 
 @pytest.mark.thorough

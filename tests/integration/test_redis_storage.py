@@ -20,7 +20,6 @@ from redis.retry import Retry
 from tests.clusters import PatientCluster, wait_logged
 from tests.integration.cluster import sized
 from tests.servers import binary_of
-from trio_dynomite.native import why_missing
 from trio_dynomite.testing.local import PATIENCE_S, LocalNode, wait_until
 
 pytestmark = [
@@ -146,8 +145,7 @@ def test_core_with_tiny_cache_matches_the_memory_engine(tmp_path: Path) -> None:
     with PatientCluster({"dc1": [1]}, sections) as ours, PatientCluster({"dc1": [1]}) as like:
         for result, wanted in zip(results(ours["node1"]), results(like["node1"]), strict=True):
             assert result == wanted
-        if not why_missing():
-            assert int(ours["node1"].info("stats")["native_commands_processed"]) > 100
+        assert int(ours["node1"].info("stats")["native_commands_processed"]) > 100
         assert contents(ours["node1"]) == contents(like["node1"])
         ours["node1"].kill()
         ours["node1"].start()

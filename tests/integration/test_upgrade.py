@@ -1,4 +1,4 @@
-"""Clusters since 0.4.0 are upgraded node by node. Older ones pass through each release, or stop all nodes."""
+"""Clusters since 0.5.0 are upgraded node by node. Older ones pass through each release, or stop all nodes."""
 
 import signal
 from contextlib import ExitStack
@@ -28,7 +28,7 @@ from trio_dynomite import __version__
 from trio_dynomite.testing.local import LocalCluster, LocalNode, wait_until
 
 pytestmark = pytest.mark.integration
-WAY = "upgrade all nodes through each release to 0.4.0 first"
+WAY = "upgrade all nodes through each release to 0.5.0 first"
 
 
 def run_this(node: LocalNode) -> None:
@@ -106,6 +106,7 @@ def test_rolling_upgrade_finishes_an_edit_and_loses_nothing(
             node.wait_ready()
         wait_until(lambda: ring not in [node.info("dynomite")["ring"] for node in cluster], "the switch")
         cluster.wait_stable()
+        upgrade(cluster, writers, code_of(LATEST))
         upgrade(cluster, writers)
 
     for node in (first, second):
@@ -144,7 +145,7 @@ def test_nodes_of_the_last_release_share_epoch_0_and_later_maps(
 
 
 @pytest.mark.thorough
-@pytest.mark.parametrize(("commit", "engine"), [(FIRST, "memory"), (SECOND, "rocksdb"), (THIRD, "rocksdb")])
+@pytest.mark.parametrize(("commit", "engine"), [(FIRST, "memory"), (SECOND, "rocksdb"), (FOURTH, "rocksdb")])
 def test_older_node_is_refused_until_all_are_upgraded_and_no_key_is_lost(
     make_cluster: MakeCluster, tmp_path: Path, commit: str, engine: str
 ) -> None:
@@ -179,7 +180,7 @@ def test_older_node_is_refused_until_all_are_upgraded_and_no_key_is_lost(
 
 
 @pytest.mark.thorough
-@pytest.mark.parametrize("commit", [SECOND, THIRD])
+@pytest.mark.parametrize("commit", [SECOND, FOURTH])
 @pytest.mark.parametrize("is_seed_older", [True, False])
 def test_older_seed_or_asking_node_is_refused(tmp_path: Path, commit: str, is_seed_older: bool) -> None:
     with SeededNodes(tmp_path) as seeded:

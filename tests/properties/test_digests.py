@@ -14,7 +14,7 @@ from trio_dynomite.data.record import made
 from trio_dynomite.data.stamp import COUNTER_BITS, NODE_BITS, pack
 from trio_dynomite.protocol.frames import encode_body
 from trio_dynomite.storage.contract import hash_of
-from trio_dynomite.storage.memory import MemoryStore, memory_store
+from trio_dynomite.storage.memory import MemoryStore, NativeStore
 from trio_dynomite.storage.store import Store
 from trio_dynomite.testing.storms.soundness import plain
 
@@ -54,7 +54,7 @@ WRITES: dict[str, Write] = {
     "removed member": lambda key, clock: [GONE, SLOT, key, clock, ["set", ROUND], 0],
     "flush": lambda key, clock: [FLUSH, SLOT, b"", clock, [SLOT, SLOT], 0],
 }
-MAKERS = {"python": MemoryStore, "core": memory_store}
+MAKERS = {"python": MemoryStore, "core": NativeStore}
 STORES: dict[str, list[Store]] = {}
 """They are used again, because making one takes longer than a hundred writes."""
 
@@ -142,19 +142,10 @@ def test_any_two_different_histories_of_a_slot_have_different_digests(kind: str,
 
 
 @given(history=HISTORIES)
-def test_native_store_computes_pythons_mixed_and_truncated_digests(history: Any) -> None:
+def test_native_store_computes_pythons_digests(history: Any) -> None:
     found = []
     for store, _ in map(pair, MAKERS):
         for distance, name, key, node, _ in history:
             write(store, WRITES[name](key, START + distance), node)
-        forms = [{"is_mixed": True}, {"is_mixed": False}]
-        found.append([(store.slot_digests([SLOT], **form), store.digests_of([NAMES])) for form in forms])
+        found.append((store.slot_digests([SLOT]), store.digests_of([NAMES])))
     assert found[0] == found[1]
-
-
-@pytest.mark.parametrize("kind", MAKERS)
-def test_truncated_digests_are_those_of_the_released_versions(kind: str) -> None:
-    store, _ = pair(kind)
-    for at, name in enumerate(["flush", "set with expiry", "field", "list"]):
-        write(store, WRITES[name](NAMES[at - 1], START + (at << 20)))
-    assert store.slot_digests([SLOT], is_mixed=False) == [18116344117937636634]

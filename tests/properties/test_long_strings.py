@@ -1,7 +1,6 @@
 """A change or read of a part of a long string copies only that part, with the same results in every store."""
 
 import tracemalloc
-from functools import partial
 from random import Random
 
 import pytest
@@ -13,17 +12,16 @@ from trio_dynomite.data.long_string import LONG
 from trio_dynomite.data.stamp import HybridClock
 from trio_dynomite.protocol.frames import encode_body
 from trio_dynomite.storage.keyspace import StoreKeyspace
-from trio_dynomite.storage.memory import MemoryStore, memory_store
+from trio_dynomite.storage.memory import MemoryStore, NativeStore
 from trio_dynomite.storage.native_keyspace import keyspace_class
 from trio_dynomite.storage.store import Store
 from trio_dynomite.storage.undo import Undo
 
 pytestmark = pytest.mark.usefixtures("few_slots")
 STORES = {
-    "memory": memory_store,
+    "memory": NativeStore,
     "memory in Python": MemoryStore,
     "rocksdb": rocks_store,
-    "rocksdb in Python": partial(rocks_store, has_core=False),
 }
 NOW_MS, NODE = 1_000_000, 7
 REQUESTS = [

@@ -16,12 +16,9 @@ from trio_dynomite.data.digests import SUM_MASK
 from trio_dynomite.data.entry_id import ID_MAX
 from trio_dynomite.data.ranges import ROOT, RangeReader, branches_of
 from trio_dynomite.data.record import ABSENT, COUNTS, Record, tombstone
-from trio_dynomite.native import compiled, why_missing
+from trio_dynomite.native.cells import NativeCells
 from trio_dynomite.storage.native_bodies import NativeBodies
 
-pytestmark = pytest.mark.skipif(why_missing() is not None, reason=f"no native core: {why_missing()}")
-
-NativeCells = compiled("cells", "NativeCells", None)
 SEEDS = range(max(1, int(2 * TIMES)))
 KINDS = [HASH, SET, SORTED_SET]
 SCORES = [0.0, -0.0, 1.0, -1.0, 0.5, inf, -inf, 1e14, -1e300, 5e-324]

@@ -38,7 +38,7 @@ TWO_CROSS_SHARD = (
 
 @pytest.fixture(params=[True, False], ids=["core", "Python"])
 def cluster(request: pytest.FixtureRequest) -> SimCluster:
-    made = SimCluster.started(has_core=request.param)
+    made = SimCluster.started(uses_core=request.param)
     made.wait(0.5)
     return made
 

@@ -57,11 +57,11 @@ def test_reads_that_meet_no_writer_lock_nothing(name: str) -> None:
     assert cluster.total("keys_borrowed") == before
 
 
-@pytest.mark.parametrize("has_core", [True, False])
+@pytest.mark.parametrize("uses_core", [True, False])
 @pytest.mark.parametrize("nodes", ["a1 b1 c1", SIX])
-def test_read_notices_writes_that_restore_the_values(nodes: str, has_core: bool) -> None:
+def test_read_notices_writes_that_restore_the_values(nodes: str, uses_core: bool) -> None:
     """The reader's messages are so slow that several writes fit between its rounds."""
-    cluster = SimCluster.started(nodes, has_core=has_core)
+    cluster = SimCluster.started(nodes, uses_core=uses_core)
     cluster.start_proxies("p1")
     for at, node in enumerate(cluster.nodes):
         cluster.delay("p1", node, 0.013 * at)

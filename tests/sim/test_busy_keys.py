@@ -39,10 +39,10 @@ def add_member_but_on(cluster: SimCluster, nodes: str) -> None:
 
 
 @pytest.mark.sampled
-@pytest.mark.parametrize("has_core", [True, False])
+@pytest.mark.parametrize("uses_core", [True, False])
 @pytest.mark.parametrize("reader", REPLICAS)
-def test_quorum_reads_of_a_growing_set_are_current_and_repair_nothing(reader: str, has_core: bool) -> None:
-    cluster, seen = with_large_set(has_core=has_core), []
+def test_quorum_reads_of_a_growing_set_are_current_and_repair_nothing(reader: str, uses_core: bool) -> None:
+    cluster, seen = with_large_set(uses_core=uses_core), []
 
     def read(acknowledged: int) -> None:
         least = max([acknowledged, *[size for size, _ in seen]])
@@ -71,9 +71,9 @@ def test_background_comparisons_of_a_growing_set_repair_nothing(reader: str) -> 
     assert list(map(cluster.total, fields)) == [ROUNDS, 0, 0]
 
 
-@pytest.mark.parametrize("has_core", [True, False])
-def test_constant_writes_do_not_starve_a_quorum_read(has_core: bool) -> None:
-    cluster = with_large_set(has_core=has_core)
+@pytest.mark.parametrize("uses_core", [True, False])
+def test_constant_writes_do_not_starve_a_quorum_read(uses_core: bool) -> None:
+    cluster = with_large_set(uses_core=uses_core)
     writer, members = cluster.connect(PRIMARY), iter(range(SIZE, 1 << 30))
 
     def write() -> None:
@@ -92,11 +92,11 @@ def test_constant_writes_do_not_starve_a_quorum_read(has_core: bool) -> None:
 @pytest.mark.sampled
 @pytest.mark.parametrize("stale", REPLICAS)
 @pytest.mark.parametrize("reader", REPLICAS)
-@pytest.mark.parametrize("has_core", [True, False])
+@pytest.mark.parametrize("uses_core", [True, False])
 def test_a_quorum_read_finds_a_member_that_one_replica_has_lost(
-    stale: str, reader: str, has_core: bool
+    stale: str, reader: str, uses_core: bool
 ) -> None:
-    cluster = with_large_set(has_core=has_core)
+    cluster = with_large_set(uses_core=uses_core)
     add_member_but_on(cluster, stale)
     level = "DC_SAFE_QUORUM" if stale == PRIMARY else "DC_QUORUM"  # under its lease, a primary trusts itself
     assert cluster.ask(reader, "SCARD k", level=level) == SIZE + 1

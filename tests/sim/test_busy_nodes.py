@@ -76,9 +76,11 @@ def test_a_pipeline_outlasts_the_long_work_of_the_node_that_has_locked_its_key(l
 
 
 @pytest.mark.parametrize("working", ["a1", "a1 b1", "b2"])
-@pytest.mark.parametrize("has_core", [True, False])
-def test_reads_of_locked_keys_outlast_long_work(working: str, has_core: bool) -> None:
-    cluster = SimCluster.started("a1 a2 b1 b2 c1 c2", has_core=has_core)  # a1 is the transaction coordinator
+@pytest.mark.parametrize("uses_core", [True, False])
+def test_reads_of_locked_keys_outlast_long_work(working: str, uses_core: bool) -> None:
+    cluster = SimCluster.started(
+        "a1 a2 b1 b2 c1 c2", uses_core=uses_core
+    )  # a1 is the transaction coordinator
     cluster.start_proxies("p1")
     cluster.wait(2)
     keys = [cluster.key_of(node) for node in ("a2", "b1", "b2", "c2")]
@@ -171,8 +173,8 @@ def test_a_large_transaction_gives_the_same_replies_and_replicas_with_the_native
     commands = [form.replace("#", str(number % 7)) for number in range(60) for form in forms]
     reads = ["GET {k}n3", "HLEN {k}h", "LLEN {k}l", "EXISTS {k}a3 {k}b3 {k}s3"]
     found = []
-    for has_core in (True, False):
-        cluster = SimCluster.started("a1 b1 c1", has_core=has_core)
+    for uses_core in (True, False):
+        cluster = SimCluster.started("a1 b1 c1", uses_core=uses_core)
         replies = cluster.connect("b1", level).pipeline("MULTI", *commands, "EXEC")[-1]
         cluster.wait(0.5)
         found.append((replies, [cluster.connect(node, "DC_ONE").pipeline(*reads) for node in cluster.nodes]))

@@ -20,7 +20,7 @@ WRITES = [
 def cluster(request: pytest.FixtureRequest) -> SimCluster:
     """A cluster whose nodes are patient with requests and with each other."""
     settings = {"timeouts.request": 4.0, "timeouts.down_after": 30.0}
-    return SimCluster.started(settings=settings, has_core=request.param)
+    return SimCluster.started(settings=settings, uses_core=request.param)
 
 
 def with_deadline(cluster: SimCluster, in_ms: int) -> SimClient:

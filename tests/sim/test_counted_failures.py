@@ -30,10 +30,10 @@ def counted_errors(cluster: SimCluster, node: str) -> Counter[str]:
 
 
 @pytest.mark.sampled
-@pytest.mark.parametrize("has_core", [False, True])
+@pytest.mark.parametrize("uses_core", [False, True])
 @pytest.mark.parametrize("is_noticed", [False, True])
-def test_error_metrics_equal_the_errors_that_clients_got(is_noticed: bool, has_core: bool) -> None:
-    cluster = SimCluster.started(has_core=has_core)
+def test_error_metrics_equal_the_errors_that_clients_got(is_noticed: bool, uses_core: bool) -> None:
+    cluster = SimCluster.started(uses_core=uses_core)
     cluster.wait(1)
     cluster.isolate("a1")
     cluster.wait(5 if is_noticed else 0)
@@ -50,9 +50,9 @@ def test_error_metrics_equal_the_errors_that_clients_got(is_noticed: bool, has_c
     assert {word: cluster.metric("a1", f'failed_total{{error="{word}"}}') for word in failures} == failures
 
 
-@pytest.mark.parametrize("has_core", [False, True])
-def test_oom_is_counted_once_by_the_clients_node(has_core: bool) -> None:
-    cluster = SimCluster.started(has_core=has_core, settings={"limits.max_memory": 1000})
+@pytest.mark.parametrize("uses_core", [False, True])
+def test_oom_is_counted_once_by_the_clients_node(uses_core: bool) -> None:
+    cluster = SimCluster.started(uses_core=uses_core, settings={"limits.max_memory": 1000})
     cluster.ask_each("a1", [f"SET {cluster.key_of(node, 'large')} {'x' * 2000}" for node in cluster.nodes])
     cluster.wait(1)
     cluster.ask("a1", "CONFIG RESETSTAT")

@@ -32,7 +32,7 @@ def test_example_keys_have_three_primaries_and_the_last_coordinates_transactions
 
 @pytest.mark.thorough
 @pytest.mark.parametrize(
-    ("nodes", "storage", "has_core", "level"),
+    ("nodes", "storage", "uses_core", "level"),
     [
         (SIX, "disk", True, ONE),
         ("a1 b1 c1", "memory", False, QUORUM),
@@ -41,9 +41,9 @@ def test_example_keys_have_three_primaries_and_the_last_coordinates_transactions
     ],
 )
 def test_commands_work_on_any_keys_and_are_read_immediately(
-    nodes: str, storage: Any, has_core: bool, level: str
+    nodes: str, storage: Any, uses_core: bool, level: str
 ) -> None:
-    cluster = SimCluster.started(nodes, storage=storage, has_core=has_core)
+    cluster = SimCluster.started(nodes, storage=storage, uses_core=uses_core)
     for name in cluster.nodes:
         client = cluster.connect(name, level)
         assert client.ask("FLUSHALL", "MSETNX almond 1 beet 2") == 1

@@ -75,9 +75,9 @@ def test_hot_keys_starve_no_request() -> None:
 
 
 @pytest.mark.sampled
-@pytest.mark.parametrize(("storage", "has_core"), [("redis", True), ("memory", False), ("memory", True)])
-def test_pipeline_waits_behind_its_write_to_a_locked_key(storage: Any, has_core: bool) -> None:
-    cluster, seen = SimCluster.started(storage=storage, has_core=has_core), list[Any]()
+@pytest.mark.parametrize(("storage", "uses_core"), [("redis", True), ("memory", False), ("memory", True)])
+def test_pipeline_waits_behind_its_write_to_a_locked_key(storage: Any, uses_core: bool) -> None:
+    cluster, seen = SimCluster.started(storage=storage, uses_core=uses_core), list[Any]()
     hammer(cluster, ("MULTI", "GET {t}x", "INCR almond", "INCR beet", "EXEC"), 2, [])
     hammer(cluster, ("MULTI", "MGET {t}x {t}y", "GET almond", "GET beet", "EXEC"), 1, seen)
     for name in cluster.nodes:

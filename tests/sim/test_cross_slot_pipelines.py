@@ -68,7 +68,7 @@ def test_a_read_sees_the_write_before_it_that_a_failover_has_delayed(crashed: in
 
 
 def test_a_read_sees_the_write_before_it_when_the_primary_returns_during_a_fetch() -> None:
-    cluster = SimCluster.started(storage="redis", has_core=False)
+    cluster = SimCluster.started(storage="redis", uses_core=False)
     primary, stand_in, third = cluster.replicas("a1", "k")
     assert "error" not in cluster.admin(primary, "/api/state", state="STANDBY")
     cluster.wait(1.0)
@@ -87,7 +87,7 @@ def test_a_read_sees_the_write_before_it_when_the_primary_returns_during_a_fetch
 
 
 def test_write_waits_for_an_earlier_one_with_its_hash_tag_whose_key_is_fetched() -> None:
-    cluster = SimCluster.started("a1", storage="redis", has_core=False)
+    cluster = SimCluster.started("a1", storage="redis", uses_core=False)
     client, other = cluster.connect("a1", ONE), cluster.connect("a1", ONE)
     client.ask("APPEND {t}flag 0")
     cluster.pause_storage("a1", 0.5)
@@ -100,7 +100,7 @@ def test_write_waits_for_an_earlier_one_with_its_hash_tag_whose_key_is_fetched()
 
 
 def test_reads_with_one_hash_tag_keep_their_order_while_keys_are_fetched() -> None:
-    cluster = SimCluster.started("a1", storage="redis", has_core=False)
+    cluster = SimCluster.started("a1", storage="redis", uses_core=False)
     client, other = cluster.connect("a1", ONE), cluster.connect("a1", ONE)
     client.ask("SET {t}flag old")
     cluster.pause_storage("a1", 0.5)

@@ -15,7 +15,7 @@ ONE = "DC_ONE"
 LITTLE = 80_000
 """Bytes, with some seconds of heartbeats. A large poll has 200,000."""
 on_each_storage = pytest.mark.parametrize(
-    ("storage", "has_core"),
+    ("storage", "uses_core"),
     [("memory", True), ("disk", False), ("rocksdb", True), ("rocksdb", False), ("synced-redis", True)],
 )
 of_both_sizes = pytest.mark.parametrize("is_large", [False, True], ids=["small", "large"])
@@ -41,8 +41,8 @@ def agreed(cluster: SimCluster, option: str = "tea") -> int:
 
 @on_each_storage
 @of_both_sizes
-def test_replicas_get_each_vote_and_only_the_change_of_a_large_poll(is_large, storage, has_core):
-    cluster = with_poll(is_large, storage=storage, has_core=has_core)
+def test_replicas_get_each_vote_and_only_the_change_of_a_large_poll(is_large, storage, uses_core):
+    cluster = with_poll(is_large, storage=storage, uses_core=uses_core)
     before = cluster.bytes_sent
     assert cluster.ask("c1", "EXPIRE k 1000", "POLL.VOTE k tea", "POLL.VOTE k coffee tea") == 4
     assert (agreed(cluster), agreed(cluster, "coffee")) == (4, 1)
@@ -52,8 +52,8 @@ def test_replicas_get_each_vote_and_only_the_change_of_a_large_poll(is_large, st
 
 @on_each_storage
 @of_both_sizes
-def test_uncommitted_vote_is_rolled_back(is_large, storage, has_core):
-    cluster = with_poll(is_large, storage=storage, has_core=has_core)
+def test_uncommitted_vote_is_rolled_back(is_large, storage, uses_core):
+    cluster = with_poll(is_large, storage=storage, uses_core=uses_core)
     cluster.isolate("a1")
     assert cluster.ask("a1", "POLL.VOTE k coffee").startswith("UNKNOWN")
     cluster.wait(1.5)
@@ -67,8 +67,8 @@ def test_uncommitted_vote_is_rolled_back(is_large, storage, has_core):
 
 @on_each_storage
 @of_both_sizes
-def test_votes_of_a_stopped_script_are_undone(is_large, storage, has_core):
-    cluster = with_poll(is_large, storage=storage, has_core=has_core)
+def test_votes_of_a_stopped_script_are_undone(is_large, storage, uses_core):
+    cluster = with_poll(is_large, storage=storage, uses_core=uses_core)
     script = "for n = 1, 3 do redis.call('POLL.VOTE', KEYS[1], 'tea', n) end while true do end"
     assert "script" in cluster.ask("a1", ["EVAL", script, "1", "k"]).lower()
     assert cluster.ask("b1", "POLL.VOTE k tea") == 3
@@ -78,8 +78,8 @@ def test_votes_of_a_stopped_script_are_undone(is_large, storage, has_core):
 @on_each_storage
 @of_both_sizes
 @pytest.mark.parametrize("is_wiped", [False, True], ids=["missed votes", "wiped"])
-def test_replica_that_was_away_is_repaired(is_wiped, is_large, storage, has_core):
-    cluster = with_poll(is_large, storage=storage, has_core=has_core)
+def test_replica_that_was_away_is_repaired(is_wiped, is_large, storage, uses_core):
+    cluster = with_poll(is_large, storage=storage, uses_core=uses_core)
     cluster.kill("c1")
     if is_wiped:
         cluster.wipe("c1")

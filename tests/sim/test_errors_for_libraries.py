@@ -5,14 +5,14 @@ import pytest
 from trio_dynomite.testing.sim_client import DISCONNECTED
 from trio_dynomite.testing.sim_cluster import SimCluster
 
-pytestmark = pytest.mark.parametrize("has_core", [False, True])
+pytestmark = pytest.mark.parametrize("uses_core", [False, True])
 CLOSING = {"consistency.close_on_unknown": True}
 
 
 @pytest.mark.thorough
 @pytest.mark.parametrize("first", ["SET {} v", "GET {}", "BLPOP {} 1"])
-def test_noreplicas_begins_no_pipeline_of_go_redis_that_has_written(first: str, has_core: bool) -> None:
-    cluster = SimCluster.started("a1 a2 b1 b2 c1 c2", has_core=has_core)
+def test_noreplicas_begins_no_pipeline_of_go_redis_that_has_written(first: str, uses_core: bool) -> None:
+    cluster = SimCluster.started("a1 a2 b1 b2 c1 c2", uses_core=uses_core)
     lost, kept = cluster.key_of("a1"), cluster.key_of("a2")
     cluster.kill(" ".join(cluster.replicas("a1", lost)[1:]))
     cluster.wait(5)
@@ -38,8 +38,8 @@ def test_noreplicas_begins_no_pipeline_of_go_redis_that_has_written(first: str, 
 @pytest.mark.parametrize(
     "write", ["INCR {0}", "MSET {0} 1 x 2 y 3 z 4", "MULTI;INCR {0};EXEC", "INCR {0};INCR {0}"]
 )
-def test_the_connection_ends_in_place_of_unknown(write: str, primary: str, has_core: bool) -> None:
-    cluster = SimCluster.started(settings=CLOSING, has_core=has_core)
+def test_the_connection_ends_in_place_of_unknown(write: str, primary: str, uses_core: bool) -> None:
+    cluster = SimCluster.started(settings=CLOSING, uses_core=uses_core)
     cluster.wait(1)
     requests = write.format(cluster.key_of(primary)).split(";")
     client, ours = cluster.connect("a1"), cluster.connect("a1")
@@ -53,8 +53,8 @@ def test_the_connection_ends_in_place_of_unknown(write: str, primary: str, has_c
     assert told[-1].startswith("UNKNOWN ")
 
 
-def test_other_replies_that_look_like_unknown_close_nothing(has_core: bool) -> None:
-    cluster = SimCluster.started(settings=CLOSING, has_core=has_core)
+def test_other_replies_that_look_like_unknown_close_nothing(uses_core: bool) -> None:
+    cluster = SimCluster.started(settings=CLOSING, uses_core=uses_core)
     cluster.kill("b1 c1")
     cluster.wait(3)
     text = "\r\n-UNKNOWN it may be kept\r\n"

@@ -16,9 +16,9 @@ def six_nodes(level="DC_ONE", **options):
 
 
 @pytest.mark.sampled
-@pytest.mark.parametrize("has_core", [True, False])
-def test_a_write_that_a_replica_has_gets_its_recorded_reply(has_core):
-    cluster, key, client = six_nodes(has_core=has_core)
+@pytest.mark.parametrize("uses_core", [True, False])
+def test_a_write_that_a_replica_has_gets_its_recorded_reply(uses_core):
+    cluster, key, client = six_nodes(uses_core=uses_core)
     client.ask(f"SADD {key} a b c d")
     cluster.cut("a1", "b2 b1", is_one_way=True)
 
@@ -96,9 +96,9 @@ def test_the_reply_is_unknown_if_the_only_record_is_lost_in_a_restart():
 
 
 @pytest.mark.sampled
-@pytest.mark.parametrize("has_core", [True, False])
-def test_a_primary_that_is_back_before_it_was_replaced_has_stored_its_replies(has_core):
-    cluster, key, client = six_nodes(storage="disk", has_core=has_core)
+@pytest.mark.parametrize("uses_core", [True, False])
+def test_a_primary_that_is_back_before_it_was_replaced_has_stored_its_replies(uses_core):
+    cluster, key, client = six_nodes(storage="disk", uses_core=uses_core)
     cluster.delay("a1", "b1 c1", 0.3, is_one_way=True)
 
     replies = client.send(f"INCR {key}", f"INCR {key}")
@@ -113,9 +113,9 @@ def test_a_primary_that_is_back_before_it_was_replaced_has_stored_its_replies(ha
 
 
 @pytest.mark.thorough
-@pytest.mark.parametrize("has_core", [True, False])
-def test_only_the_attempt_that_counts_has_events(has_core):
-    cluster, key, client = six_nodes("DC_QUORUM", has_core=has_core)  # else the subscriber is disconnected
+@pytest.mark.parametrize("uses_core", [True, False])
+def test_only_the_attempt_that_counts_has_events(uses_core):
+    cluster, key, client = six_nodes("DC_QUORUM", uses_core=uses_core)  # else the subscriber is disconnected
     client.ask("CONFIG SET notify-keyspace-events K$n")
     subscriber = cluster.connect("a2")
     subscriber.send("HELLO 3", f"SUBSCRIBE __keyspace@0__:{key}")

@@ -89,12 +89,12 @@ def test_a_repair_of_far_storage_servers_takes_few_round_trips() -> None:
 
 @pytest.mark.sampled
 @pytest.mark.parametrize(
-    ("size", "has_core", "round_trips"), [(2000, True, 6), (2000, False, 5), (20_000, False, 5)]
+    ("size", "uses_core", "round_trips"), [(2000, True, 6), (2000, False, 5), (20_000, False, 5)]
 )
 def test_a_large_hash_that_both_datacenters_write_is_compared_in_few_round_trips(
-    size: int, has_core: bool, round_trips: int
+    size: int, uses_core: bool, round_trips: int
 ) -> None:
-    cluster, counted, within_s = far_apart(has_core=has_core), [], 0.3 * round_trips + 0.15
+    cluster, counted, within_s = far_apart(uses_core=uses_core), [], 0.3 * round_trips + 0.15
     cluster.ask("a1", ["HSET", "k", *[word for number in range(size) for word in (number, 0)]])
     cluster.wait(2)
     writers = [cluster.connect(node) for node in ("a1", "x1")]

@@ -84,9 +84,9 @@ def test_a_key_in_constant_transactions_with_another_primary_loses_its_tombstone
 
 
 @pytest.mark.sampled
-@pytest.mark.parametrize("has_core", [True, False])
-def test_large_values_can_be_evicted_as_soon_as_their_transaction_ends(has_core: bool) -> None:
-    cluster = cache("a1 b1 c1", "volatile-ttl", has_core=has_core)
+@pytest.mark.parametrize("uses_core", [True, False])
+def test_large_values_can_be_evicted_as_soon_as_their_transaction_ends(uses_core: bool) -> None:
+    cluster = cache("a1 b1 c1", "volatile-ttl", uses_core=uses_core)
     client = cluster.connect("a1")
     client.ask("SET {k}last v EX 99000")
     for number in range(6):

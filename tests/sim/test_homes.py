@@ -33,9 +33,9 @@ def settle_homes(cluster):
 
 
 @pytest.mark.sampled
-@pytest.mark.parametrize("has_core", [True, False])
-def test_only_clients_away_from_a_keys_home_pay_a_round_trip(has_core):
-    cluster = started(has_core=has_core)
+@pytest.mark.parametrize("uses_core", [True, False])
+def test_only_clients_away_from_a_keys_home_pay_a_round_trip(uses_core):
+    cluster = started(uses_core=uses_core)
     west, east = cluster.connect("b1"), cluster.connect("y1")
 
     assert round_trips(cluster, west, "RPUSH jobs a") == (1, 0)
@@ -51,9 +51,9 @@ def test_only_clients_away_from_a_keys_home_pay_a_round_trip(has_core):
 
 
 @pytest.mark.sampled
-@pytest.mark.parametrize("has_core", [True, False])
-def test_reads_at_dc_one_stay_local_but_see_their_connections_writes(has_core):
-    cluster = started(has_core=has_core)
+@pytest.mark.parametrize("uses_core", [True, False])
+def test_reads_at_dc_one_stay_local_but_see_their_connections_writes(uses_core):
+    cluster = started(uses_core=uses_core)
     client = cluster.connect("x1", "DC_ONE")
 
     for number in range(1, 6):
@@ -66,7 +66,7 @@ def test_reads_at_dc_one_stay_local_but_see_their_connections_writes(has_core):
 
 
 @pytest.mark.sampled
-@pytest.mark.parametrize("has_core", [True, False])
+@pytest.mark.parametrize("uses_core", [True, False])
 @pytest.mark.parametrize("level", ["DC_ONE", "DC_QUORUM"])
 @pytest.mark.parametrize(
     ("pair", "replies"),
@@ -78,8 +78,8 @@ def test_reads_at_dc_one_stay_local_but_see_their_connections_writes(has_core):
         (("EVAL return(redis.call('INCR',KEYS[1])) 1 count@",), [1]),
     ],
 )
-def test_a_pipeline_from_afar_does_not_wait_for_each_reply(has_core, level, pair, replies):
-    cluster = started(has_core=has_core)
+def test_a_pipeline_from_afar_does_not_wait_for_each_reply(uses_core, level, pair, replies):
+    cluster = started(uses_core=uses_core)
     client, began_s = cluster.connect("x1", level), cluster.now_s
 
     got = client.pipeline(*[command.replace("@", str(at)) for at in range(20) for command in pair])

@@ -8,9 +8,9 @@ from trio_dynomite.testing.sim_cluster import SimCluster
 
 
 @pytest.mark.sampled
-@pytest.mark.parametrize(("hung", "has_core"), [("a1", True), ("b1", True), ("c1", True), ("b1", False)])
-def test_quorum_reads_go_on_while_one_of_three_replicas_hangs(hung: str, has_core: bool) -> None:
-    cluster = SimCluster.started(has_core=has_core)
+@pytest.mark.parametrize(("hung", "uses_core"), [("a1", True), ("b1", True), ("c1", True), ("b1", False)])
+def test_quorum_reads_go_on_while_one_of_three_replicas_hangs(hung: str, uses_core: bool) -> None:
+    cluster = SimCluster.started(uses_core=uses_core)
     assert set(cluster.ask_each("a1", [f"SET k{number} value" for number in range(20)])) == {"OK"}
     cluster.wait(1)
     cluster.pause(hung)
@@ -46,13 +46,13 @@ def test_one_quorum_write_at_a_time_is_as_fast_while_a_replica_hangs() -> None:
 
 
 @pytest.mark.sampled
-@pytest.mark.parametrize("has_core", [True, False])
+@pytest.mark.parametrize("uses_core", [True, False])
 @pytest.mark.parametrize("nodes", ["a1 b1 c1", "a1 b1 c1 d1 e1"])
 @pytest.mark.parametrize("level", ["DC_QUORUM", "DC_SAFE_QUORUM"])
 def test_a_quorum_request_takes_one_round_trip_if_all_replicas_are_slow(
-    level: str, nodes: str, has_core: bool
+    level: str, nodes: str, uses_core: bool
 ) -> None:
-    cluster = SimCluster.started(nodes, has_core=has_core)
+    cluster = SimCluster.started(nodes, uses_core=uses_core)
     a, b, c = [cluster.key_of(node) for node in ("a1", "b1", "c1")]
     client = cluster.connect("a1", level)
     cluster.wait(1)

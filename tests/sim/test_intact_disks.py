@@ -131,4 +131,4 @@ def test_script_that_lists_keys_runs_again_if_its_primary_changes():
         isolate a1; try-write a1; heal
     """
 
-    check(steps, seeds="a1 b1 c1", seed=103, has_core=False, has_limits=True, has_defaults=True)
+    check(steps, seeds="a1 b1 c1", seed=103, uses_core=False, has_limits=True, has_defaults=True)

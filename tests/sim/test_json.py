@@ -7,7 +7,7 @@ from trio_dynomite.testing.sim_cluster import SimCluster
 ONE, EACH = "DC_ONE", "DC_EACH_SAFE_QUORUM"
 SIX = "a1 a2 b1 b2 c1 c2"
 LARGE = 200_000
-with_and_without_core = pytest.mark.parametrize("has_core", [True, False])
+with_and_without_core = pytest.mark.parametrize("uses_core", [True, False])
 of_both_sizes = pytest.mark.parametrize("size", [0, LARGE], ids=["small", "large"])
 
 
@@ -29,9 +29,9 @@ def bytes_for(cluster: SimCluster, node: str, *commands: str) -> int:
 @with_and_without_core
 @of_both_sizes
 @pytest.mark.parametrize("unreached", ["b2 b1", "a2 b1 b2 c1 c2"], ids=["a replica has it", "none has it"])
-def test_path_updates_run_once_through_a_failover(unreached, size, has_core):
+def test_path_updates_run_once_through_a_failover(unreached, size, uses_core):
     settings = {"timeouts.request": 4.0, "timeouts.peer_idle": 60.0}
-    cluster = SimCluster.started(SIX, settings=settings, has_core=has_core)
+    cluster = SimCluster.started(SIX, settings=settings, uses_core=uses_core)
     key, client = cluster.key_of("a1"), cluster.connect("b2")
     client.ask(create(key, size))
     cluster.wait(0.1)
@@ -48,8 +48,8 @@ def test_path_updates_run_once_through_a_failover(unreached, size, has_core):
 
 @with_and_without_core
 @of_both_sizes
-def test_watch_tracking_and_events_see_a_path_update(size, has_core):
-    cluster = SimCluster.started(SIX, has_core=has_core)
+def test_watch_tracking_and_events_see_a_path_update(size, uses_core):
+    cluster = SimCluster.started(SIX, uses_core=uses_core)
     watcher, tracker, subscriber = cluster.connect("a2"), cluster.connect("b1"), cluster.connect("c2")
     cluster.ask("a1", create("k", size), "CONFIG SET notify-keyspace-events Kd")
     watcher.ask("WATCH k")
@@ -69,8 +69,8 @@ def test_watch_tracking_and_events_see_a_path_update(size, has_core):
 
 @with_and_without_core
 @pytest.mark.parametrize("level", [ONE, "DC_QUORUM"])
-def test_mget_reads_documents_of_several_shards(level, has_core):
-    cluster, keys = SimCluster.started(SIX, has_core=has_core), "k r x y"
+def test_mget_reads_documents_of_several_shards(level, uses_core):
+    cluster, keys = SimCluster.started(SIX, uses_core=uses_core), "k r x y"
     cluster.ask("a1", create("k"), create("y"))
     cluster.wait(0.1)
     for node in cluster.nodes:
@@ -88,8 +88,8 @@ def test_document_expires_on_all_replicas_although_it_was_changed(size):
 
 
 @with_and_without_core
-def test_documents_count_for_maxmemory_and_are_evicted(has_core):
-    cluster = SimCluster.started(settings={"limits.max_memory": 300_000}, has_core=has_core)
+def test_documents_count_for_maxmemory_and_are_evicted(uses_core):
+    cluster = SimCluster.started(settings={"limits.max_memory": 300_000}, uses_core=uses_core)
     cluster.ask("a1", "CONFIG SET maxmemory-policy noeviction")
     replies = [cluster.ask("b1", create(f"k{number}", 20_000)) for number in range(20)]
     assert (replies[0], replies[-1][:3]) == ("OK", "OOM")
@@ -104,8 +104,8 @@ def test_documents_count_for_maxmemory_and_are_evicted(has_core):
 
 
 @with_and_without_core
-def test_rules_of_users_apply_to_commands_and_keys(has_core):
-    cluster = SimCluster.started(has_core=has_core)
+def test_rules_of_users_apply_to_commands_and_keys(uses_core):
+    cluster = SimCluster.started(uses_core=uses_core)
     cluster.ask("a1", create("k"), "ACL SETUSER u on nopass ~k %R~r +@json +eval -json.del")
     cluster.wait(0.2)
     client = cluster.connect("b1")

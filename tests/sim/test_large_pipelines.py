@@ -10,13 +10,13 @@ from trio_dynomite.testing.sim_cluster import SimCluster
 
 SIZE, READS = 1 << 20, 40
 PAGE = "x" * SIZE
-with_both_cores = pytest.mark.parametrize("has_core", [True, False])
+with_both_cores = pytest.mark.parametrize("uses_core", [True, False])
 
 
 @with_both_cores
 @pytest.mark.parametrize("node", ["p1", "b1"])
-def test_each_request_gets_its_own_reply(node: str, has_core: bool) -> None:
-    cluster = started(nodes=SIX, has_core=has_core)
+def test_each_request_gets_its_own_reply(node: str, uses_core: bool) -> None:
+    cluster = started(nodes=SIX, uses_core=uses_core)
     assert cluster.ask("a1", ["MSET", "page", PAGE, "other", PAGE.upper(), "small", "1"]) == "OK"
     reads: list[tuple[Command, Any]] = [
         ("GET page", PAGE),
@@ -33,8 +33,8 @@ def test_each_request_gets_its_own_reply(node: str, has_core: bool) -> None:
 
 
 @with_both_cores
-def test_reads_of_one_key_stay_in_order_beside_a_writer(has_core: bool) -> None:
-    cluster = started(has_core=has_core)
+def test_reads_of_one_key_stay_in_order_beside_a_writer(uses_core: bool) -> None:
+    cluster = started(uses_core=uses_core)
     assert cluster.ask("a1", ["SET", "page", PAGE]) == "OK"
     cluster.delay("p1", "a1 b1 c1", 0.1, is_one_way=True)
     repeat(cluster, cluster.connect("a1"), [["INCR {page}count"]], 0.02)
@@ -50,17 +50,17 @@ def test_reads_of_one_key_stay_in_order_beside_a_writer(has_core: bool) -> None:
     assert counts[0] < counts[-1]
 
 
-def slow_cluster(has_core: bool) -> SimCluster:
+def slow_cluster(uses_core: bool) -> SimCluster:
     """Its links carry 20 pages a second."""
-    cluster = started(has_core=has_core)
+    cluster = started(uses_core=uses_core)
     assert cluster.connect("a1").pipeline(["SET", "page", PAGE], "SET small 1") == ["OK", "OK"]
     cluster.limit_links(20 * SIZE)
     return cluster
 
 
 @with_both_cores
-def test_long_pipeline_has_no_deadline_and_lets_other_clients_pass(has_core: bool) -> None:
-    cluster, sizes = slow_cluster(has_core), list[int]()
+def test_long_pipeline_has_no_deadline_and_lets_other_clients_pass(uses_core: bool) -> None:
+    cluster, sizes = slow_cluster(uses_core), list[int]()
     other = repeat(cluster, cluster.connect("p1"), [["GET small"]], 0.1)
     began_s = cluster.now_s
 
@@ -74,8 +74,8 @@ def test_long_pipeline_has_no_deadline_and_lets_other_clients_pass(has_core: boo
 
 
 @with_both_cores
-def test_reads_of_a_client_that_has_left_are_not_sent_again(has_core: bool) -> None:
-    cluster = slow_cluster(has_core)
+def test_reads_of_a_client_that_has_left_are_not_sent_again(uses_core: bool) -> None:
+    cluster = slow_cluster(uses_core)
     client, before = cluster.connect("p1"), cluster.bytes_sent
     client.send(*["GET page"] * 10 * READS)
     cluster.wait(0.1)
@@ -89,8 +89,8 @@ def test_reads_of_a_client_that_has_left_are_not_sent_again(has_core: bool) -> N
 @with_both_cores
 @pytest.mark.parametrize("node", ["p1", "b1"])
 @pytest.mark.parametrize("level", ["DC_ONE", "DC_QUORUM"])
-def test_large_reads_between_writes_get_their_replies(level: str, node: str, has_core: bool) -> None:
-    cluster = started(nodes=SIX, has_core=has_core)
+def test_large_reads_between_writes_get_their_replies(level: str, node: str, uses_core: bool) -> None:
+    cluster = started(nodes=SIX, uses_core=uses_core)
     page, count = cluster.key_of("a2", "page"), cluster.key_of("c1", "count")
     assert cluster.ask("a1", ["SET", page, PAGE]) == "OK"
     cluster.wait(0.1)
@@ -102,8 +102,8 @@ def test_large_reads_between_writes_get_their_replies(level: str, node: str, has
 
 
 @with_both_cores
-def test_primary_runs_no_more_scripts_while_many_replies_wait_for_its_replicas(has_core: bool) -> None:
-    cluster = started(has_core=has_core)
+def test_primary_runs_no_more_scripts_while_many_replies_wait_for_its_replicas(uses_core: bool) -> None:
+    cluster = started(uses_core=uses_core)
     page = cluster.key_of("a1", "page")
     assert cluster.ask("a1", ["SET", page, PAGE]) == "OK"
     cluster.delay("a1", "b1 c1", 0.2, is_one_way=True)
@@ -116,8 +116,8 @@ def test_primary_runs_no_more_scripts_while_many_replies_wait_for_its_replicas(h
 
 
 @with_both_cores
-def test_client_that_has_left_has_its_writes_run_but_not_its_reads(has_core: bool) -> None:
-    cluster = slow_cluster(has_core)
+def test_client_that_has_left_has_its_writes_run_but_not_its_reads(uses_core: bool) -> None:
+    cluster = slow_cluster(uses_core)
     client, before = cluster.connect("p1"), cluster.bytes_sent
     client.send(*[*["GET page"] * READS, "INCR count"] * 10)
     cluster.wait(0.1)

@@ -11,9 +11,9 @@ ELEMENTS = [f"{number:020}" for number in range(10_001)]
 WHOLE = "LRANGE k 0 -1"
 
 
-@pytest.mark.parametrize(("level", "has_core"), [(ONE, True), (QUORUM, False)])
-def test_a_long_reply_keeps_its_place_in_a_pipeline_on_every_node(level: str, has_core: bool) -> None:
-    cluster = SimCluster.started("a1 a2 b1 b2", has_core=has_core)
+@pytest.mark.parametrize(("level", "uses_core"), [(ONE, True), (QUORUM, False)])
+def test_a_long_reply_keeps_its_place_in_a_pipeline_on_every_node(level: str, uses_core: bool) -> None:
+    cluster = SimCluster.started("a1 a2 b1 b2", uses_core=uses_core)
     cluster.ask("a1", ["RPUSH", "k", *ELEMENTS])
 
     for name in cluster.nodes:

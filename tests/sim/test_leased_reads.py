@@ -5,11 +5,11 @@ import pytest
 from trio_dynomite.testing.sim_client import ErrorReply
 from trio_dynomite.testing.sim_cluster import SimCluster
 
-pytestmark = pytest.mark.parametrize("has_core", [True, False])
+pytestmark = pytest.mark.parametrize("uses_core", [True, False])
 
 
-def with_key(has_core, nodes="a1 b1 c1", **options):
-    cluster = SimCluster.started(nodes, has_core=has_core, **options)
+def with_key(uses_core, nodes="a1 b1 c1", **options):
+    cluster = SimCluster.started(nodes, uses_core=uses_core, **options)
     key = cluster.key_of("a1")
     assert cluster.ask("a1", f"SET {key} old") == "OK"
     keep_reading(cluster, key)
@@ -32,8 +32,8 @@ def seconds_of(cluster, node, *commands, level="DC_QUORUM"):
 
 
 @pytest.mark.sampled
-def test_a_read_at_the_primary_waits_for_no_replica(has_core):
-    cluster, key = with_key(has_core, "a1 a2 b1 b2 c1 c2", settings={"timeouts.peer_idle": 60.0})
+def test_a_read_at_the_primary_waits_for_no_replica(uses_core):
+    cluster, key = with_key(uses_core, "a1 a2 b1 b2 c1 c2", settings={"timeouts.peer_idle": 60.0})
     cluster.delay("a1", "b1 c1", 0.01)
     cluster.ask("a2", f"SET {key} old")  # it wakes the link to a1
 
@@ -45,8 +45,8 @@ def test_a_read_at_the_primary_waits_for_no_replica(has_core):
 @pytest.mark.sampled
 @pytest.mark.parametrize("level", ["DC_ONE", "DC_QUORUM"])
 @pytest.mark.parametrize("wait_s", [0, 0.05])
-def test_a_read_shows_no_write_that_only_the_primary_has(has_core, level, wait_s):
-    cluster, key = with_key(has_core)
+def test_a_read_shows_no_write_that_only_the_primary_has(uses_core, level, wait_s):
+    cluster, key = with_key(uses_core)
     writer, reader = cluster.connect("a1", level), cluster.connect("a1")
     cluster.isolate("a1")
 
@@ -56,8 +56,8 @@ def test_a_read_shows_no_write_that_only_the_primary_has(has_core, level, wait_s
     assert reader.ask(f"GET {key}") != "new"
 
 
-def test_a_primary_that_was_paused_and_replaced_returns_no_old_value(has_core):
-    cluster, key = with_key(has_core)
+def test_a_primary_that_was_paused_and_replaced_returns_no_old_value(uses_core):
+    cluster, key = with_key(uses_core)
     client = cluster.connect("a1")
     cluster.pause("a1")
     assert cluster.ask("b1", f"SET {key} new") == "OK"

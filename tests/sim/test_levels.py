@@ -35,11 +35,11 @@ def write_and_read(cluster: SimCluster, node: str, level: str, reason: str, surv
         assert (write, read, kept) == ("OK", value, [value] * len(survivors))
 
 
-@pytest.mark.parametrize(("racks", "has_core"), [(1, True), (2, False), (3, True), (3, False), (5, True)])
-def test_each_level_needs_its_number_of_replicas_in_one_datacenter(racks: int, has_core: bool) -> None:
+@pytest.mark.parametrize(("racks", "uses_core"), [(1, True), (2, False), (3, True), (3, False), (5, True)])
+def test_each_level_needs_its_number_of_replicas_in_one_datacenter(racks: int, uses_core: bool) -> None:
     # The first rack has two nodes, so that one is left that can be asked when no replica is.
     cluster = SimCluster.started(
-        " ".join(["a2", *[f"{rack}1" for rack in "abcde"[:racks]]]), has_core=has_core
+        " ".join(["a2", *[f"{rack}1" for rack in "abcde"[:racks]]]), uses_core=uses_core
     )
     replicas = cluster.replicas("a1", "key")
     (forwarder,) = set(cluster.nodes) - set(replicas)
@@ -53,11 +53,11 @@ def test_each_level_needs_its_number_of_replicas_in_one_datacenter(racks: int, h
 
 
 @pytest.mark.thorough
-@pytest.mark.parametrize(("dead_here", "has_core"), [(0, True), (1, False), (2, True)])
+@pytest.mark.parametrize(("dead_here", "uses_core"), [(0, True), (1, False), (2, True)])
 def test_only_dc_each_safe_quorum_needs_replicas_in_another_datacenter(
-    dead_here: int, has_core: bool
+    dead_here: int, uses_core: bool
 ) -> None:
-    cluster = SimCluster.started("a1 b1 c1 x1 y1 z1", has_core=has_core)
+    cluster = SimCluster.started("a1 b1 c1 x1 y1 z1", uses_core=uses_core)
     replicas = cluster.replicas("a1", "key")
     for dead_there, victims in enumerate([replicas[:dead_here], ["x1"], ["y1"], ["z1"]]):
         for victim in victims:

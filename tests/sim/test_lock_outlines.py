@@ -33,7 +33,7 @@ def transaction(*commands: Command) -> list[Command]:
 
 @pytest.mark.sampled
 @pytest.mark.parametrize(
-    "options", [{}, {"has_core": False}, {"storage": "rocksdb"}, {"storage": "redis"}], ids=str
+    "options", [{}, {"uses_core": False}, {"storage": "rocksdb"}, {"storage": "redis"}], ids=str
 )
 def test_large_values_are_not_sent(options: dict[str, Any]) -> None:
     cluster, keys = started(**options)

@@ -183,13 +183,13 @@ def test_a_node_that_is_cut_off_during_a_script_is_replaced(level: str) -> None:
 
 
 @pytest.mark.sampled
-@pytest.mark.parametrize("has_core", [True, False])
+@pytest.mark.parametrize("uses_core", [True, False])
 @pytest.mark.parametrize("is_forwarded", [True, False])
 @pytest.mark.parametrize("keys", [["1", "cocoa"], ["2", "cocoa", "almond"]])
 def test_expiry_clock_advances_after_a_long_script_but_not_within_its_transaction(
-    has_core: bool, is_forwarded: bool, keys: list[str]
+    uses_core: bool, is_forwarded: bool, keys: list[str]
 ) -> None:
-    cluster, _ = with_slow_scripts(key="cocoa", has_core=has_core)
+    cluster, _ = with_slow_scripts(key="cocoa", uses_core=uses_core)
     client = cluster.connect("a1" if is_forwarded else TXN_COORDINATOR, ONE)
     slow = ["EVAL", HALF_A_SECOND, *keys]
     lock = ["EVAL", "return redis.call('SET', KEYS[1], 'mine', 'NX', 'PX', 300)", *keys]

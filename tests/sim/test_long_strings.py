@@ -13,17 +13,17 @@ STORAGES = [("snapshots", True), ("rocksdb", True), ("rocksdb", False)]
 SCRIPT = "return redis.call('setbit', KEYS[1], ARGV[1], 1)"
 
 
-def with_bitmap(storage: str, *, has_core: bool, size: int = 100_000) -> tuple[SimCluster, list[str]]:
+def with_bitmap(storage: str, *, uses_core: bool, size: int = 100_000) -> tuple[SimCluster, list[str]]:
     """Return a cluster in which `k` has its first and last bit set, and its replicas: the primary first."""
-    cluster = SimCluster.started("a1 b1 c1", storage=storage, has_core=has_core)
+    cluster = SimCluster.started("a1 b1 c1", storage=storage, uses_core=uses_core)
     assert cluster.ask("a1", f"SETBIT k {8 * size - 1} 1", "SETBIT k 0 1") == 0
     cluster.wait(0.5)
     return cluster, cluster.replicas("a1", "k")
 
 
-@pytest.mark.parametrize(("storage", "has_core"), STORAGES)
-def test_no_node_copies_the_string(storage: str, has_core: bool) -> None:
-    cluster, replicas = with_bitmap(storage, has_core=has_core, size=SIZE)
+@pytest.mark.parametrize(("storage", "uses_core"), STORAGES)
+def test_no_node_copies_the_string(storage: str, uses_core: bool) -> None:
+    cluster, replicas = with_bitmap(storage, uses_core=uses_core, size=SIZE)
     tracemalloc.start()
     try:
         for bit, node in enumerate(replicas, 1):
@@ -39,14 +39,14 @@ def test_no_node_copies_the_string(storage: str, has_core: bool) -> None:
     assert cluster.differences() == []
 
 
-@pytest.mark.parametrize(("storage", "has_core"), STORAGES)
+@pytest.mark.parametrize(("storage", "uses_core"), STORAGES)
 @pytest.mark.parametrize(
     "append", ["APPEND k x", ["EVAL", "return redis.call('append', KEYS[1], 'x')", 1, "k"]]
 )
-def test_appends_do_not_copy_a_string_that_was_set(storage: str, has_core: bool, append: Any) -> None:
+def test_appends_do_not_copy_a_string_that_was_set(storage: str, uses_core: bool, append: Any) -> None:
     tracemalloc.start()  # now, since a block that grows would otherwise count as new
     try:
-        cluster = SimCluster.started("a1 b1 c1", storage=storage, has_core=has_core)
+        cluster = SimCluster.started("a1 b1 c1", storage=storage, uses_core=uses_core)
         assert cluster.ask("a1", ["SET", "k", "v" * SIZE], append) == SIZE + 1
         cluster.wait(0.5)
         tracemalloc.reset_peak()
@@ -61,9 +61,9 @@ def test_appends_do_not_copy_a_string_that_was_set(storage: str, has_core: bool,
     assert cluster.differences() == []
 
 
-@pytest.mark.parametrize(("storage", "has_core"), STORAGES)
-def test_changes_survive_a_missing_replica_and_a_restart_of_all(storage: str, has_core: bool) -> None:
-    cluster, (first, second, third) = with_bitmap(storage, has_core=has_core)
+@pytest.mark.parametrize(("storage", "uses_core"), STORAGES)
+def test_changes_survive_a_missing_replica_and_a_restart_of_all(storage: str, uses_core: bool) -> None:
+    cluster, (first, second, third) = with_bitmap(storage, uses_core=uses_core)
     cluster.kill(third)
     assert cluster.ask(second, "SETBIT k 40000 1", ["EVAL", SCRIPT, 1, "k", 7], "APPEND k xy") == 100_002
     cluster.start(third)
@@ -79,9 +79,9 @@ def test_changes_survive_a_missing_replica_and_a_restart_of_all(storage: str, ha
     assert cluster.differences() == []
 
 
-@pytest.mark.parametrize(("storage", "has_core"), STORAGES)
-def test_a_change_that_no_majority_has_is_rolled_back(storage: str, has_core: bool) -> None:
-    cluster, (first, second, _) = with_bitmap(storage, has_core=has_core)
+@pytest.mark.parametrize(("storage", "uses_core"), STORAGES)
+def test_a_change_that_no_majority_has_is_rolled_back(storage: str, uses_core: bool) -> None:
+    cluster, (first, second, _) = with_bitmap(storage, uses_core=uses_core)
     cluster.isolate(first)
     assert cluster.ask(first, "SETBIT k 40000 1").startswith("UNKNOWN")
     cluster.wait(2)

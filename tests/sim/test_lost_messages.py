@@ -37,10 +37,10 @@ def bystander(cluster: SimCluster, key: str) -> str:
 
 
 @pytest.mark.sampled("script")
-@pytest.mark.parametrize("has_core", [True, False])
+@pytest.mark.parametrize("uses_core", [True, False])
 @pytest.mark.parametrize("way", ["script", "reading", "event"])
-def test_the_replicas_have_a_message_that_was_under_way_when_its_primary_lost_power(way, has_core):
-    cluster = started(SIX, has_core=has_core)
+def test_the_replicas_have_a_message_that_was_under_way_when_its_primary_lost_power(way, uses_core):
+    cluster = started(SIX, uses_core=uses_core)
     cluster.ask("a1", "CONFIG SET notify-keyspace-events K$")
     key = cluster.key_of("a1", "event")
     client = subscriber(cluster, far := bystander(cluster, key))

@@ -38,9 +38,11 @@ class Counter:
 @pytest.mark.sampled
 @pytest.mark.parametrize("read", ["GET {n}", "MGET {n}other {n}"])
 @pytest.mark.parametrize("level", ["DC_ONE", "DC_QUORUM"])
-@pytest.mark.parametrize(("nodes", "has_core"), [("a1 b1 c1", False), ("a1 a2 b1 b2 c1 c2", True)])
-def test_no_update_that_exec_has_confirmed_is_lost(nodes: str, has_core: bool, level: str, read: str) -> None:
-    cluster = SimCluster.started(nodes, has_core=has_core)
+@pytest.mark.parametrize(("nodes", "uses_core"), [("a1 b1 c1", False), ("a1 a2 b1 b2 c1 c2", True)])
+def test_no_update_that_exec_has_confirmed_is_lost(
+    nodes: str, uses_core: bool, level: str, read: str
+) -> None:
+    cluster = SimCluster.started(nodes, uses_core=uses_core)
     counters = [Counter(cluster, node, level, read) for node in cluster.nodes]
     cluster.wait(0.8)
     confirmed = sum([counter.confirmed for counter in counters])

@@ -42,12 +42,12 @@ def in_python(cluster: SimCluster) -> int:
 
 
 @pytest.mark.sampled
-@pytest.mark.parametrize("others_have_core", [True, False])
+@pytest.mark.parametrize("others_use_core", [True, False])
 @pytest.mark.parametrize("level", [ONE, QUORUM])
 @pytest.mark.parametrize("others", ["b1 c1", "a2 b1 b2"])
-def test_pipeline_runs_in_order_on_every_replica_set(others: str, level: str, others_have_core: bool) -> None:
+def test_pipeline_runs_in_order_on_every_replica_set(others: str, level: str, others_use_core: bool) -> None:
     cluster = SimCluster("a1")
-    cluster.add(others, has_core=others_have_core)
+    cluster.add(others, uses_core=others_use_core)
     cluster.edit(f"a1 {others}")
     cluster.start()
     cluster.wait(1.0)
@@ -79,7 +79,7 @@ def test_pipeline_runs_in_order_on_every_replica_set(others: str, level: str, ot
 
     for some in (talk, reads, deletes):
         assert asked(cluster, level, *[request for request, _ in some]) == [reply for _, reply in some]
-    assert (in_python(cluster) == before) is others_have_core
+    assert (in_python(cluster) == before) is others_use_core
 
 
 def test_a_write_that_changes_nothing_runs_once() -> None:

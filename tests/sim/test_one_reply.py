@@ -185,7 +185,7 @@ def play(cluster: SimCluster, rng: Random, trouble: Callable[..., Any], *, is_ca
         )
 
 
-@pytest.mark.parametrize("has_core", [True, False])
+@pytest.mark.parametrize("uses_core", [True, False])
 @pytest.mark.parametrize(
     ("purpose", "storage"),
     [
@@ -198,11 +198,11 @@ def play(cluster: SimCluster, rng: Random, trouble: Callable[..., Any], *, is_ca
 )
 @pytest.mark.parametrize("seed", range(FIRST, FIRST + SEEDS))
 def test_every_request_gets_one_reply_in_its_order(
-    settings_of: Callable[[str], dict[str, Any]], seed: int, purpose: str, storage: str, has_core: bool
+    settings_of: Callable[[str], dict[str, Any]], seed: int, purpose: str, storage: str, uses_core: bool
 ) -> None:
-    rng = Random(f"{seed} {purpose} {storage} {has_core}")
+    rng = Random(f"{seed} {purpose} {storage} {uses_core}")
     settings = settings_of(purpose) | {"access.users": {"worker": "on >secret +@all ~* &*"}}
-    cluster = SimCluster.started(storage=storage, settings=settings, seed=seed, has_core=has_core)
+    cluster = SimCluster.started(storage=storage, settings=settings, seed=seed, uses_core=uses_core)
     troubles = [nothing, few_rights, no_quorum, pauses]
     troubles += [full_memory] if storage == "memory" else [crowded_storage, full_storage]
     rng.shuffle(troubles)
@@ -211,9 +211,9 @@ def test_every_request_gets_one_reply_in_its_order(
         play(cluster, rng, trouble, is_cache=purpose == "cache")
 
 
-@pytest.mark.parametrize("has_core", [True, False])
-def test_jobs_that_arrive_while_earlier_ones_are_refused_get_their_replies(has_core: bool) -> None:
-    cluster = SimCluster.started(has_core=has_core)
+@pytest.mark.parametrize("uses_core", [True, False])
+def test_jobs_that_arrive_while_earlier_ones_are_refused_get_their_replies(uses_core: bool) -> None:
+    cluster = SimCluster.started(uses_core=uses_core)
     cluster.ask_each("a1", [f"SET filler{at} v" for at in range(20)])
     ask_all(cluster, "CONFIG SET maxmemory 1")
     cluster.wait(1)

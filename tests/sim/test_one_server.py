@@ -85,9 +85,9 @@ def test_invalidations_are_redirected_to_another_node_and_none_is_lost_silently(
     assert "broken_redirect" in reader.ask("CLIENT TRACKINGINFO")["flags"]
 
 
-@pytest.mark.parametrize(("storage", "has_core"), [("rocksdb", True), ("rocksdb", False), ("redis", True)])
-def test_lfu_finds_hot_keys_and_integers_are_sorted(storage: str, has_core: bool) -> None:
-    cluster = SimCluster.started(storage=storage, has_core=has_core)
+@pytest.mark.parametrize(("storage", "uses_core"), [("rocksdb", True), ("rocksdb", False), ("redis", True)])
+def test_lfu_finds_hot_keys_and_integers_are_sorted(storage: str, uses_core: bool) -> None:
+    cluster = SimCluster.started(storage=storage, uses_core=uses_core)
     client = cluster.connect("b1")
     read, written, numbers = [cluster.key_of("a1", prefix) for prefix in "rwn"]
     client.ask(f"SET {read} 1", "SET cold 1", f"SADD {numbers} 30 4 100 -1")
@@ -105,9 +105,9 @@ def test_lfu_finds_hot_keys_and_integers_are_sorted(storage: str, has_core: bool
 
 
 @pytest.mark.parametrize("level", ["DC_ONE", "DC_QUORUM"])
-@pytest.mark.parametrize(("storage", "has_core"), [("memory", True), ("memory", False), ("rocksdb", True)])
-def test_every_node_knows_the_reads_at_all_replicas(storage: str, has_core: bool, level: str) -> None:
-    cluster = SimCluster.started("a1 a2 b1 c1", storage=storage, has_core=has_core)
+@pytest.mark.parametrize(("storage", "uses_core"), [("memory", True), ("memory", False), ("rocksdb", True)])
+def test_every_node_knows_the_reads_at_all_replicas(storage: str, uses_core: bool, level: str) -> None:
+    cluster = SimCluster.started("a1 a2 b1 c1", storage=storage, uses_core=uses_core)
     cluster.ask("a1", "CONFIG SET maxmemory-policy allkeys-lfu lfu-log-factor 0")
     cluster.ask("a1", "SELECT 1", "SET hot 1", "SET cold 1")
     cluster.wait(1)
@@ -125,9 +125,9 @@ def test_every_node_knows_the_reads_at_all_replicas(storage: str, has_core: bool
         assert (read, idle >= 4) == (0, True)
 
 
-@pytest.mark.parametrize("has_core", [False, True])
-def test_keys_weigh_about_the_same_with_and_without_a_limit(has_core: bool) -> None:
-    cluster = SimCluster.started("a1", has_core=has_core)
+@pytest.mark.parametrize("uses_core", [False, True])
+def test_keys_weigh_about_the_same_with_and_without_a_limit(uses_core: bool) -> None:
+    cluster = SimCluster.started("a1", uses_core=uses_core)
 
     def weights() -> tuple[int, int]:
         cluster.info("a1", "memory")  # it weighs only a part of the keys

@@ -7,8 +7,8 @@ from trio_dynomite.testing.sim_cluster import SimCluster
 KEYS = [f"key:{number}" for number in range(200)]
 
 
-def with_empty_b1(chance: float, *, has_core: bool = True) -> SimCluster:
-    cluster = SimCluster.started(settings={"repair.read_chance": chance}, has_core=has_core)
+def with_empty_b1(chance: float, *, uses_core: bool = True) -> SimCluster:
+    cluster = SimCluster.started(settings={"repair.read_chance": chance}, uses_core=uses_core)
     cluster.wait(1)
     with cluster.losing_writes("b1", KEYS):
         assert set(cluster.ask_each("a1", [f"SET {key} v" for key in KEYS])) == {"OK"}
@@ -36,9 +36,9 @@ def test_a_read_through_any_node_repairs_a_replica_that_lacks_the_key(reader: st
     assert read_all(cluster, "b1") == {"v"}
 
 
-@pytest.mark.parametrize("has_core", [True, False])
-def test_read_chance_is_the_share_of_reads_that_are_compared(has_core: bool) -> None:
-    cluster = with_empty_b1(chance=0.3, has_core=has_core)
+@pytest.mark.parametrize("uses_core", [True, False])
+def test_read_chance_is_the_share_of_reads_that_are_compared(uses_core: bool) -> None:
+    cluster = with_empty_b1(chance=0.3, uses_core=uses_core)
 
     read_all(cluster, "a1")
 

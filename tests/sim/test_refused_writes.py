@@ -137,13 +137,13 @@ def test_a_crash_leaves_no_part_of_a_command_on_the_server(waited_s: float) -> N
     assert [*todo, *done].count("first") == 1
 
 
-@pytest.mark.parametrize("has_core", [False, True])
+@pytest.mark.parametrize("uses_core", [False, True])
 @pytest.mark.parametrize(
     ("nodes", "level"),
     [("a1", "DC_QUORUM"), ("a1 b1", "DC_QUORUM"), ("a1 b1 c1", "DC_QUORUM"), ("a1 b1 c1", "DC_ONE")],
 )
-def test_no_backup_of_a_server_has_a_part_of_a_large_command(nodes: str, level: str, has_core: bool) -> None:
-    cluster, counts = SimCluster.started(nodes, storage="redis", has_core=has_core), set()
+def test_no_backup_of_a_server_has_a_part_of_a_large_command(nodes: str, level: str, uses_core: bool) -> None:
+    cluster, counts = SimCluster.started(nodes, storage="redis", uses_core=uses_core), set()
     pairs = [f"{{t}}{at} some-value" for at in range(12)]
 
     cluster.connect(cluster.replicas("a1", "{t}")[0], level).send(f"MSET {' '.join(pairs)}")
@@ -172,7 +172,7 @@ def test_a_server_that_restarts_from_an_old_dump_gets_back_what_it_has_lost(is_n
 
 def test_a_restart_freezes_no_peer_whose_server_is_slow() -> None:
     """The peers note the new run while a key waits for the server's reply to its last change."""
-    cluster, replies = SimCluster.started(storage="redis", has_core=False), []  # the core's keys do not wait
+    cluster, replies = SimCluster.started(storage="redis", uses_core=False), []  # the core's keys do not wait
     cluster.wait(5.0)
     cluster.kill("c1")
     cluster.wait(2.0)

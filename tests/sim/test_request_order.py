@@ -92,7 +92,7 @@ def take_over(cluster: SimCluster, primary: str, home: str) -> None:
 @pytest.mark.sampled
 @pytest.mark.parametrize("level", [ONE, QUORUM])
 @pytest.mark.parametrize(
-    ("nodes", "fault", "has_core"),
+    ("nodes", "fault", "uses_core"),
     [
         *[(THREE, fault, False) for fault in (stop_in_order, crash, pause, lose_connections, take_over)],
         (THREE, take_over, True),
@@ -100,9 +100,9 @@ def take_over(cluster: SimCluster, primary: str, home: str) -> None:
     ],
 )
 def test_pipelined_requests_run_in_order_during_a_fault(
-    nodes: str, fault: Callable[[SimCluster, str, str], None], has_core: bool, level: str
+    nodes: str, fault: Callable[[SimCluster, str, str], None], uses_core: bool, level: str
 ) -> None:
-    cluster = SimCluster.started(nodes, has_core=has_core)
+    cluster = SimCluster.started(nodes, uses_core=uses_core)
     replicas = cluster.replicas("a1", "k")
     home = [*replicas, *[node for node in cluster.nodes if node not in replicas]][-1]
     client = Pipeline(cluster, home, level)
@@ -148,10 +148,10 @@ def test_a_node_that_is_cut_off_from_the_primary_forwards_through_peers() -> Non
 
 
 @pytest.mark.sampled
-@pytest.mark.parametrize(("ahead_s", "has_core"), [(0, True), (-3, False), (3, False), (3, True)])
+@pytest.mark.parametrize(("ahead_s", "uses_core"), [(0, True), (-3, False), (3, False), (3, True)])
 @pytest.mark.parametrize("fault", ["pause", "cut"])
-def test_a_write_that_was_given_up_does_not_run_later(fault: str, ahead_s: float, has_core: bool) -> None:
-    cluster = SimCluster(has_core=has_core)
+def test_a_write_that_was_given_up_does_not_run_later(fault: str, ahead_s: float, uses_core: bool) -> None:
+    cluster = SimCluster(uses_core=uses_core)
     cluster.set_clock("a1", ahead_s)
     cluster.start()
     cluster.wait(1)
@@ -173,10 +173,10 @@ def test_a_write_that_was_given_up_does_not_run_later(fault: str, ahead_s: float
     assert cluster.ask(other, "MGET {k}1 {k}2 {k}3") == ["new"] * 3
 
 
-@pytest.mark.parametrize("has_core", [True, False])
-def test_a_write_that_a_slow_link_delivers_after_its_timeout_does_not_run(has_core: bool) -> None:
+@pytest.mark.parametrize("uses_core", [True, False])
+def test_a_write_that_a_slow_link_delivers_after_its_timeout_does_not_run(uses_core: bool) -> None:
     settings = {"timeouts.request": 0.5, "timeouts.down_after": 3.0, "timeouts.peer_idle": 30.0}
-    cluster = SimCluster.started(settings=settings, has_core=has_core)
+    cluster = SimCluster.started(settings=settings, uses_core=uses_core)
     cluster.wait(1)
     primary, home, other = cluster.replicas("a1", "k")
     cluster.cut(home, primary, is_one_way=True)

@@ -33,13 +33,13 @@ ON_ELEMENTS: dict[str, Any] = {
 
 
 @pytest.mark.parametrize(
-    ("nodes", "form", "has_core"),
+    ("nodes", "form", "uses_core"),
     [("a1", "singly", True), ("a1", "transaction", False), ("a1 b1 c1", "pipeline", True)],
 )
 def test_commands_on_elements_that_are_only_on_disk_reply_in_order(
-    nodes: str, form: str, has_core: bool
+    nodes: str, form: str, uses_core: bool
 ) -> None:
-    cluster = SimCluster.started(nodes, storage="rocksdb", has_core=has_core)
+    cluster = SimCluster.started(nodes, storage="rocksdb", uses_core=uses_core)
     singles, pairs = " ".join(map(str, range(200))), " ".join([f"{at} {at}" for at in range(200)])
     sets = [f"SADD {{t}}s {singles}", f"SADD {{t}}s2 {singles}", f"ZADD {{t}}z {pairs}"]
     assert (

@@ -78,9 +78,9 @@ def test_a_change_of_functions_within_an_atomic_step_is_refused(
     assert client.pipeline("EXISTS almond", "FCALL f 1 almond") == [0, 1]
 
 
-@pytest.mark.parametrize(("nodes", "has_core"), [("a1 b1 c1", False), (SIX, True)])
-def test_evalsha_finds_the_script_of_an_eval_in_its_pipeline(nodes: str, has_core: bool) -> None:
-    cluster = SimCluster.started(nodes, has_core=has_core)
+@pytest.mark.parametrize(("nodes", "uses_core"), [("a1 b1 c1", False), (SIX, True)])
+def test_evalsha_finds_the_script_of_an_eval_in_its_pipeline(nodes: str, uses_core: bool) -> None:
+    cluster = SimCluster.started(nodes, uses_core=uses_core)
     for run, name in enumerate(cluster.nodes, 1):
         source = f"return redis.call('INCR', KEYS[1]) -- {name}"
         by_sha = [f"EVALSHA {sha1(source.encode()).hexdigest()} 1 {key}" for key in ("beet", "cocoa")]

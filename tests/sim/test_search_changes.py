@@ -13,8 +13,8 @@ def assert_everywhere(cluster, numbers):
 
 
 @on_each_storage
-def test_long_restore_and_move_add_documents(storage, has_core):
-    cluster = with_items(2, storage=storage, has_core=has_core)
+def test_long_restore_and_move_add_documents(storage, uses_core):
+    cluster = with_items(2, storage=storage, uses_core=uses_core)
     fields = [word for n in range(300) for word in (f"field{n}", Random(n).randbytes(500))]
     payload = cluster.ask("a1", ["HSET", "long", "price", 2, *fields], "DUMP long")
     assert len(payload) > 128 << 10
@@ -24,8 +24,8 @@ def test_long_restore_and_move_add_documents(storage, has_core):
 
 
 @on_each_storage
-def test_script_that_is_stopped_leaves_no_trace(storage, has_core):
-    cluster = with_items(2, storage=storage, has_core=has_core)
+def test_script_that_is_stopped_leaves_no_trace(storage, uses_core):
+    cluster = with_items(2, storage=storage, uses_core=uses_core)
     script = "redis.call('HSET', KEYS[1], 'price', 9) while true do end"
     for key in ("item:0", "item:2"):
         cluster.ask("a1", ["EVAL", script, 1, key])
@@ -44,10 +44,10 @@ def test_write_that_is_rolled_back_leaves_the_index():
     assert_everywhere(cluster, [0, 1])
 
 
-@pytest.mark.parametrize("has_core", [True, False])
-def test_evicted_documents_leave_the_index(has_core):
+@pytest.mark.parametrize("uses_core", [True, False])
+def test_evicted_documents_leave_the_index(uses_core):
     settings = {"limits.max_memory": 100_000, "limits.max_memory_policy": "allkeys-lru"}
-    cluster = with_items(20, has_core=has_core, settings=settings)
+    cluster = with_items(20, uses_core=uses_core, settings=settings)
     for first in range(0, 300, 20):
         cluster.ask("a1", *[f"SET text:{n} {'x' * 1000}" for n in range(first, first + 20)])
     cluster.wait(1)

@@ -7,8 +7,8 @@ from trio_dynomite.testing.sim_cluster import SimCluster
 
 
 @on_each_storage
-def test_each_node_finds_the_documents_of_all_shards(storage, has_core):
-    cluster = with_items(40, SHARDED, storage=storage, has_core=has_core)
+def test_each_node_finds_the_documents_of_all_shards(storage, uses_core):
+    cluster = with_items(40, SHARDED, storage=storage, uses_core=uses_core)
     for node in cluster.nodes:
         assert found(cluster, node, "@color:{red} @price:[10 20]") == [10, 12, 14, 16, 18, 20]
     assert cluster.ask("c2", "FT.SEARCH items * SORTBY price DESC LIMIT 1 1 RETURN 1 color") == [
@@ -33,8 +33,8 @@ def test_each_node_finds_the_documents_of_all_shards(storage, has_core):
     ],
     ids=str,
 )
-def test_each_change_reaches_the_index_of_each_replica(change, storage, has_core):
-    cluster = with_items(4, storage=storage, has_core=has_core)
+def test_each_change_reaches_the_index_of_each_replica(change, storage, uses_core):
+    cluster = with_items(4, storage=storage, uses_core=uses_core)
     assert found(cluster, "a1", "@color:{red}") == [0, 2]
     assert cluster.ask("c1", change) in (1, 2, "OK", [1], 0)
     cluster.wait(0.2)

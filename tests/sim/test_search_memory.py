@@ -7,7 +7,7 @@ from trio_dynomite.testing.sim_cluster import SimCluster
 CREATE = "FT.CREATE items PREFIX 1 item: SCHEMA words TEXT"
 COUNT = "FT.SEARCH items * LIMIT 0 0"
 LIMIT = 400_000
-with_and_without_core = pytest.mark.parametrize("has_core", [True, False])
+with_and_without_core = pytest.mark.parametrize("uses_core", [True, False])
 on_each_storage = pytest.mark.parametrize("storage", ["snapshots", "rocksdb"])
 
 
@@ -50,8 +50,8 @@ def fill(cluster: SimCluster) -> str:
     ["FT.DROPINDEX items", "DEL " + " ".join([f"item:{n}" for n in range(40)])],
     ids=["drop", "delete"],
 )
-def test_full_node_refuses_writes_until_there_is_room(remedy, storage, has_core):
-    cluster = started(storage=storage, has_core=has_core)
+def test_full_node_refuses_writes_until_there_is_room(remedy, storage, uses_core):
+    cluster = started(storage=storage, uses_core=uses_core)
     refusal = fill(cluster)
     assert refusal.startswith("OOM")
     assert ("indexes take more" in refusal) == (storage == "rocksdb")
@@ -80,8 +80,8 @@ def test_full_node_builds_its_index_again(storage):
 
 @with_and_without_core
 @pytest.mark.parametrize("policy", ["allkeys-lru", "volatile-lru"])
-def test_cache_stays_near_its_limit(policy, has_core):
-    cluster = started(policy, has_core=has_core)
+def test_cache_stays_near_its_limit(policy, uses_core):
+    cluster = started(policy, uses_core=uses_core)
     assert cluster.ask("a1", CREATE) == "OK"
     for first in range(0, 600, 60):
         assert set(write(cluster, range(first, first + 60), expires=True)) <= {0, 1}

@@ -88,10 +88,10 @@ def cut_and_kill(cluster: SimCluster, node: str) -> None:
 Fault = Callable[[SimCluster, str], None]
 
 
-def written(storage: str, level: str, command: str, *, has_core: bool = True, size: int = 0) -> Writer:
+def written(storage: str, level: str, command: str, *, uses_core: bool = True, size: int = 0) -> Writer:
     size = size or SIZES[storage]
     settings = {"hints.rate": size // 4}
-    cluster = SimCluster.started(storage=storage, has_core=has_core, settings=settings, seed=7)
+    cluster = SimCluster.started(storage=storage, uses_core=uses_core, settings=settings, seed=7)
     cluster.ask("a1", ["SET", "k", "@" * size])
     writer = Writer(cluster, cluster.connect("b1", level), command, bytearray(b"@" * size))
     writer.write()
@@ -124,13 +124,13 @@ FAULTS = [(cut_and_kill, "a1"), *[(fault, node) for fault in (pause, kill, cut) 
 @pytest.mark.sampled("rocksdb-True-SETBIT")
 @pytest.mark.parametrize(("fault", "node"), FAULTS)
 @pytest.mark.parametrize("command", ["SETBIT", "APPEND"])
-@pytest.mark.parametrize(("storage", "has_core"), [("rocksdb", True), ("rocksdb", False), ("disk", True)])
+@pytest.mark.parametrize(("storage", "uses_core"), [("rocksdb", True), ("rocksdb", False), ("disk", True)])
 def test_a_node_gets_only_the_quorum_writes_that_it_missed(
-    storage: str, has_core: bool, command: str, fault: Fault, node: str
+    storage: str, uses_core: bool, command: str, fault: Fault, node: str
 ) -> None:
     if fault is cut_and_kill and storage == "rocksdb":  # the power failure would take an unsynced string
         storage = "synced-rocksdb"
-    writer = written(storage, QUORUM, command, has_core=has_core)
+    writer = written(storage, QUORUM, command, uses_core=uses_core)
     assert traffic_after(writer, fault, node) < LITTLE
     assert writer.errors == []
     assert writer.longest_s < (FAILOVER_S if node == "a1" else 0.5)
@@ -205,7 +205,7 @@ UNDONE = ["SETBIT k 7 1", f"APPEND k {'x' * 9000}", "SETRANGE k 320000 y", "SETR
 @pytest.mark.parametrize("is_killed", [False, True], ids=["cut off", "killed"])
 @pytest.mark.parametrize("storage", ["rocksdb", "disk"])
 def test_a_rollback_leaves_nothing_of_its_changes(storage: str, is_killed: bool, later: str) -> None:
-    cluster = SimCluster.started(storage=storage, has_core=storage == "rocksdb", seed=7)
+    cluster = SimCluster.started(storage=storage, uses_core=storage == "rocksdb", seed=7)
     cluster.ask("a1", ["SET", "k", "@" * 300_000])
     cluster.wait(0.5)
     before = cluster.bytes_sent

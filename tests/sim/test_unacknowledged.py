@@ -15,13 +15,13 @@ CASES = [
 
 
 @pytest.mark.sampled
-@pytest.mark.parametrize("has_core", [True, False])
+@pytest.mark.parametrize("uses_core", [True, False])
 @pytest.mark.parametrize("is_cut", [True, False], ids=["the others are cut off", "the others answer"])
 @pytest.mark.parametrize("level", ["DC_QUORUM", "DC_SAFE_QUORUM"])
 def test_no_op_write_waits_until_the_write_that_it_saw_is_acknowledged(
-    level: str, is_cut: bool, has_core: bool
+    level: str, is_cut: bool, uses_core: bool
 ) -> None:
-    cluster = SimCluster.started(has_core=has_core)
+    cluster = SimCluster.started(uses_core=uses_core)
     primary = cluster.replicas("a1", "{k}")[0]
     cluster.ask(primary, "MSET {k}1 old {k}4 old", "HSET {k}5 field value")
     cluster.wait(1)
@@ -39,9 +39,9 @@ def test_no_op_write_waits_until_the_write_that_it_saw_is_acknowledged(
         assert {reply.split()[0] for (reply,) in replies} <= {"UNKNOWN", "NOREPLICAS"}
 
 
-@pytest.mark.parametrize("has_core", [True, False])
-def test_a_pipeline_of_writes_that_change_nothing_waits_for_the_earlier_write(has_core: bool) -> None:
-    cluster = SimCluster.started(has_core=has_core)
+@pytest.mark.parametrize("uses_core", [True, False])
+def test_a_pipeline_of_writes_that_change_nothing_waits_for_the_earlier_write(uses_core: bool) -> None:
+    cluster = SimCluster.started(uses_core=uses_core)
     primary = cluster.replicas("a1", "k")[0]
     cluster.wait(1)
     cluster.isolate(primary)

@@ -11,9 +11,9 @@ THREE = "a1 b1 c1"
 
 
 @pytest.mark.thorough
-@pytest.mark.parametrize(("new", "has_core"), [("b2", True), ("a2", False), ("n1", True)])
-def test_a_switch_fails_no_write_that_changes_nothing(new, has_core):
-    cluster = SimCluster.started(THREE, seeds=THREE, has_core=has_core)
+@pytest.mark.parametrize(("new", "uses_core"), [("b2", True), ("a2", False), ("n1", True)])
+def test_a_switch_fails_no_write_that_changes_nothing(new, uses_core):
+    cluster = SimCluster.started(THREE, seeds=THREE, uses_core=uses_core)
     cluster.ask_each("a1", [f"SET taken:{number} 1" for number in range(9)])
     cluster.add(new, settings={} if new == "n1" else {f"nodes.{new}.joins": True})
     cluster.delay(THREE, THREE, 0.01)

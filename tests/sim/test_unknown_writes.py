@@ -59,10 +59,12 @@ def agreed(cluster: SimCluster, read: str = "MGET {t}a {t}b {t}c") -> Any:
 
 
 @pytest.mark.sampled
-@pytest.mark.parametrize("has_core", [True, False])
+@pytest.mark.parametrize("uses_core", [True, False])
 @pytest.mark.parametrize("level", [QUORUM, "DC_SAFE_QUORUM"])
-def test_an_unknown_transaction_is_rolled_back_if_a_successor_has_written(level: str, has_core: bool) -> None:
-    cluster, (first, second, _) = with_accounts(has_core=has_core)
+def test_an_unknown_transaction_is_rolled_back_if_a_successor_has_written(
+    level: str, uses_core: bool
+) -> None:
+    cluster, (first, second, _) = with_accounts(uses_core=uses_core)
     write_alone(cluster, first, TRANSFER, level)
     write(cluster, second, LATER_TRANSFER)
     heal(cluster)
@@ -223,11 +225,11 @@ def test_a_rollback_restores_a_key_although_the_others_have_collected_tombstones
 
 @pytest.mark.sampled
 @pytest.mark.parametrize("storage", ["disk", "synced-redis"])
-@pytest.mark.parametrize("has_core", [True, False])
+@pytest.mark.parametrize("uses_core", [True, False])
 def test_an_unknown_transaction_is_rolled_back_after_a_crash_of_all_nodes(
-    storage: str, has_core: bool
+    storage: str, uses_core: bool
 ) -> None:
-    cluster, (first, second, _) = with_accounts(storage=storage, has_core=has_core)
+    cluster, (first, second, _) = with_accounts(storage=storage, uses_core=uses_core)
     cluster.wait(1)  # until nothing else is left to store
     cluster.isolate(first)
     send(cluster, first, TRANSFER)

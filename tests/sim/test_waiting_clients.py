@@ -11,7 +11,7 @@ REQUEST_S = 4.0
 def frozen(request: pytest.FixtureRequest) -> SimCluster:
     """A cluster in which all but a1 have just been paused, and are not given up soon."""
     settings = {"timeouts.request": REQUEST_S, "timeouts.down_after": 30.0, "timeouts.idle": 1.0}
-    cluster = SimCluster.started(settings=settings, has_core=request.param)
+    cluster = SimCluster.started(settings=settings, uses_core=request.param)
     cluster.wait(1)
     cluster.pause("b1 c1")
     return cluster

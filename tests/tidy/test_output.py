@@ -16,7 +16,6 @@ OUTPUT = {
     *("traceback.print_exc", "traceback.print_exception", "traceback.print_stack", "traceback.print_tb"),
 }
 EXCEPTIONS = {
-    "network.hub.trickle → os.write": "a client's socket",
     "logs → sys.stderr": "it is the log",
     "streams → os.write": "the thread that writes the log",
     "cluster.hints.folder → os.write": "it writes to the files of hints",

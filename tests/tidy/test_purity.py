@@ -104,7 +104,7 @@ def test_only_configuration_and_package_files_are_read() -> None:
     }
     pure = [module for module in modules() if is_pure(module)]
     openers = {where.partition(":")[0] for module in pure for where in module.calls("open")}
-    shipped = {"commands.reference", "commands.scripting.sources", "storage.redis.library", "native"}
+    shipped = {"commands.reference", "commands.scripting.sources", "storage.redis.library"}
     shipped.add("node.passthrough.store")
     readers.remove("coordinator.long_replies")  # `io.BytesIO` is a buffer that becomes bytes without a copy
     assert readers | openers == {"config.load", "config.secrets", "config.sources", "config.text", *shipped}

@@ -62,7 +62,7 @@ def test_journal_has_each_outcome_and_the_time_of_child_processes(tmp_path, monk
         ([("others", LEFT_OUT)], True),
         ([("others", BEGUN), ("others", SKIPPED)], True),
         ([("others, short", PASSED)], True),
-        ([("without core", PASSED)], True),
+        ([("simulations", PASSED)], True),
         ([("others", PASSED), ("others", BEGUN)], True),
         ([("others", PASSED), ("others", BEGUN), ("others", BEGUN), ("others", SKIPPED)], True),
         ([("others", PASSED), ("others", BEGUN), ("others", SKIPPED)], False),
@@ -146,7 +146,7 @@ def test_skipped_test_is_told_and_mends_nothing(again):
 
 
 def test_test_that_passed_in_another_part_is_not_told_as_unchecked():
-    skipped = [Entry("without core", f"{SOME}::{name}", SKIPPED, reason=name) for name in ("a", "b")]
+    skipped = [Entry("simulations", f"{SOME}::{name}", SKIPPED, reason=name) for name in ("a", "b")]
 
     lines = runs.installed_and_skipped([Entry("others", f"{SOME}::a", PASSED), *skipped])
 

@@ -1,4 +1,4 @@
-"""The beacon (`membership/beacon.py`) and its loop (`network/beacon.py`), which here needs no GIL.
+"""The beacon (`membership/beacon.py`) and the loop of its thread, which needs no GIL.
 
 The core and RocksDB keep the GIL for as long as their work takes, so a thread in Python would stay silent.
 """
@@ -116,6 +116,7 @@ cdef class Speaker:
         return self
 
     def load(self, list messages, list addresses) -> None:
+        """Replace what it may send. Each message is sent once, in all its forms, to all numeric addresses."""
         memory = (
             _joined([form for message in messages for form in message]),
             _joined([_socket_address(host, port) for host, port in addresses]),
@@ -128,6 +129,7 @@ cdef class Speaker:
         self.memory = memory
 
     def run(self, int stop) -> None:
+        """Look at the node again and again, until the descriptor `stop` is readable."""
         cdef pollfd stopping = pollfd(stop, POLLIN, 0)
         cdef double before_s, cpu_s, now_s, worked_s = -INFINITY
         with nogil:

@@ -1,4 +1,5 @@
-"""The records of a store on disk that are in memory, in the core's table (`storage/rocksdb/cache.py`).
+"""The records of a store on disk that are in memory, by the keys of their headers.
+That a key has no record is kept, too.
 
 Strings without an expiry time, their tombstones and small collections of cells are encoded and decoded here.
 Everything else is left to the book (`storage/rocksdb/records.py`). The journal's entries are encoded here, too.
@@ -72,7 +73,7 @@ cdef inline uint8_t* _put_big(uint8_t* to, uint64_t number) noexcept:
 
 @cython.final
 cdef class Cache(Clocked):
-    """As Python's `Cache`."""
+    """The recently used records, and those that a turn has changed."""
 
     cdef object book, journal
     cdef dict notes
@@ -114,9 +115,11 @@ cdef class Cache(Clocked):
         return self._fill(name, self.book.stored(name))
 
     def get(self, bytes name not None):
+        """Return a record. If it is not here, wait for the disk."""
         return self.slots[_slot_in(name)].get(name[KEY_AT:])
 
     def peek(self, bytes name not None):
+        """Return a record if it is here. That does not count as a use."""
         cdef Entry* entry = self._held(name)
         return None if entry == NULL or entry.form == IS_ABSENT else self.table.record(entry)
 
@@ -124,6 +127,7 @@ cdef class Cache(Clocked):
         return [name for name in names if self._held(name) == NULL]
 
     def fill(self, names, values) -> None:
+        """Add the records that were read, unless they are here."""
         for name, data in zip(names, values):
             if self._held(name) == NULL:
                 self._fill(name, data)
@@ -167,6 +171,7 @@ cdef class Cache(Clocked):
         return None if due_ms(body) else (stamp_as_int(stamp.clock, stamp.node), kind_of(body), 0, 0, body)
 
     def keep(self, bytes name not None, tuple record) -> None:
+        """Replace a record in memory only."""
         self.get(name)
         self._keep(name, record)
         if self.passing:  # the disk may not have this one
@@ -191,6 +196,7 @@ cdef class Cache(Clocked):
     # Writing
 
     def set(self, bytes name not None, tuple record) -> None:
+        """Change or delete a record, and count it for its slot."""
         self.keep(name, record)
         self.touch(_slot_in(name), <const uint8_t*>name + KEY_AT, len(name) - KEY_AT)
 
@@ -209,6 +215,7 @@ cdef class Cache(Clocked):
         return 0
 
     def take(self) -> tuple[dict, dict]:
+        """Return the changes since the last call: those that are encoded and in the journal, and the rest."""
         cdef dict encoded = {}, others = {}
         cdef set slots = set()
         cdef Entry* entry
@@ -275,7 +282,7 @@ cdef class Cache(Clocked):
     def summaries(
         self, uint64_t generation, list slots not None, list newests not None, list recounted not None
     ) -> bytes:
-        """As `Journal.summaries`."""
+        """Encode the columns of some slots (`storage/rocksdb/summaries.py`). `recounted` get their counts, too."""
         cdef set with_dead_cells = self.journal.with_dead_cells
         cdef Py_ssize_t many = len(slots), counted = len(recounted), at
         cdef Py_ssize_t size = SUMMARIES_HEAD + many * SLOT_BYTES + len(newests) * STAMP_BYTES

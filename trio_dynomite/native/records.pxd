@@ -134,7 +134,6 @@ cdef class Table:
     cdef readonly bint is_numbered  # whether any name has ever had a database in it
     cdef int64_t used  # bytes of the records with a value
     cdef int64_t garbage  # bytes of tombstones, and of what is left of expired records
-    cdef int64_t strings  # the number of records with a value that are not stored as tuples
     cdef Items listed  # the keys with a value, and their worth, if a policy evicts (`usage.pyx`)
     cdef uint32_t eligible  # how many of them may be evicted; they come first
     cdef Items due  # a heap of the keys that expire, by the moment of their next check (`expiry.pyx`)

@@ -622,7 +622,6 @@ cdef inline void _count(Table table, Entry* entry, int sign) noexcept:
     size = ((size + 8 + 15) & ~15) + PLACE_BYTES
     if entry.form & HAS_VALUE:
         table.used += sign * (size + <int64_t>sizeof(Item) * (2 if entry.form & IS_DATED else 1))
-        table.strings += sign
     else:
         table.garbage += sign * size
 

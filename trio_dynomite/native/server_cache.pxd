@@ -6,7 +6,7 @@ from trio_dynomite.native.clocked cimport Clocked
 from trio_dynomite.native.records cimport Entry
 from trio_dynomite.native.requests cimport Request
 
-cdef enum Home:  # as in `storage/remote/in_core.py`
+cdef enum Home:  # as in `storage/remote/split.py`
     IN_MEMORY = 0
     ON_SERVER = 1
     AWAITED = 2

@@ -1,5 +1,5 @@
 """The short strings, hashes, sets and sorted sets of a store on a server, in the core's table
-(`storage/remote/in_core.py` has the rules).
+(`storage/remote/split.py` has the rules).
 
 Native functions run only on these keys (`running.pyx`).
 """

@@ -5,12 +5,9 @@ if it has none. The core looks at signs without running any Python code (`watch.
 """
 
 from collections.abc import Callable
-from functools import partial
 from typing import Any, NamedTuple
 
-from trio_dynomite.native import compiled
-
-FILLED, PRESENT, REACHED, TOLD = range(4)
+from trio_dynomite.native.watch import FILLED, PRESENT, REACHED, TOLD, Steps
 
 
 class Sign(NamedTuple):
@@ -20,15 +17,6 @@ class Sign(NamedTuple):
     owner: Any
     name: str = ""
     limit: tuple[object, str] = (None, "")
-
-    def as_function(self) -> Callable[[], object]:
-        """Return a function whose result is true while it shows work."""
-        read = self.owner if self.kind == TOLD else partial(getattr, self.owner, self.name)
-        if self.kind == PRESENT:
-            return lambda: read() is not None
-        if self.kind == REACHED:
-            return lambda: (limit := getattr(*self.limit)) is None or read() >= limit
-        return read
 
 
 Step = tuple[Callable[[], object], list[Sign]]
@@ -56,19 +44,4 @@ def told(ask: Callable[[], bool]) -> list[Sign]:
 
 def in_order(*steps: Step) -> Callable[[], None]:
     """Return a function that takes these steps."""
-    take: Callable[[], None] = compiled("watch", "in_core", in_python)(steps)
-    return take
-
-
-def in_python(steps: tuple[Step, ...]) -> Callable[[], None]:
-    """The same without the core."""
-    asking = [(act, [sign.as_function() for sign in signs] or [lambda: True]) for act, signs in steps]
-
-    def take() -> None:
-        for act, asks in asking:
-            for ask in asks:
-                if ask():
-                    act()
-                    break
-
-    return take
+    return Steps(steps).take

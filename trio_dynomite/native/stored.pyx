@@ -1,4 +1,4 @@
-"""The keys and values of many cells on disk (`storage/rocksdb/stored.py`, which has the same in Python)."""
+"""The keys and values of many cells on disk, and of their scores (`storage/rocksdb/cells.py` and `order.py`)."""
 
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
 from libc.stdint cimport uint8_t, uint64_t
@@ -94,6 +94,10 @@ def cell_keys(prefix, elements) -> list:
 
 
 def burial(list keys not None, list values not None, stamp, bytes of_scores not None) -> tuple:
+    """Return the tombstones for those cells that are live, older, and have never had an expiry time.
+
+    With them come the keys of their scores, if these have a prefix; the change of the body's sum; and the other
+    elements, which need a full merge."""
     cdef dict gone = {}
     cdef list scores = [], left = []
     cdef Stamp new = stamp_from_int(stamp)

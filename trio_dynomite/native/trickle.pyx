@@ -1,4 +1,4 @@
-"""The loop of `network/hub/trickle.py`, which here needs no GIL."""
+"""The loop of `network/hub/trickle.py`, which needs no GIL."""
 
 from libc.errno cimport EAGAIN, errno
 
@@ -18,6 +18,8 @@ cdef extern from "<sys/socket.h>" nogil:
 
 
 def send_slowly(int fd, bytes data not None, size_t at_once, size_t piece, int pause_ms, int stop) -> int:
+    """Send `at_once` bytes, and then `piece` bytes after each pause, until the descriptor `stop` is readable or the
+    connection fails. Return how many bytes were sent."""
     cdef const char* start = data
     cdef size_t sent = 0, size = len(data)
     cdef ssize_t taken

@@ -17,7 +17,7 @@ cdef class Judge:
 cdef class Usage:
     cdef Table table
     cdef readonly object clock
-    cdef public int64_t limit, surcharge
+    cdef public int64_t limit
     cdef public uint64_t log_factor, decay_minutes
     cdef public int draws
     cdef readonly bint by_frequency

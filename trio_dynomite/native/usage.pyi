@@ -1,9 +1,30 @@
-"""The class of `usage.pyx` that Python code uses. It has the methods of the class in Python."""
+"""The class of `usage.pyx` that Python code uses."""
+
+from collections.abc import Callable
 
 from trio_dynomite.commands.keyspace import Chance
+from trio_dynomite.data.record import Record
 from trio_dynomite.data.stamp import HybridClock
 from trio_dynomite.native.records import Table
-from trio_dynomite.storage import usage
 
-class Usage(usage.Usage):
+class Usage:
+    used: int  # bytes of all keys with a value
+    garbage: int  # bytes of tombstones, and of what is left of expired keys
+    limit: int  # above it, this node evicts; 0: never
+    draws: int  # random keys in each round
+    log_factor: int  # the larger, the more uses a step of the LFU counter stands for
+    decay_minutes: int  # the counter falls by 1 after this many minutes without use; 0: never
+    read: set[bytes]  # some of the keys that were read recently, to be reported to their primaries
+    reads_left: int  # how many more reads are noted there
+    by_frequency: bool
+
     def __init__(self, table: Table, clock: HybridClock, rng: Chance) -> None: ...
+    def set_policy(self, policy: str) -> None: ...
+    def weigh(self, slot: int, key: bytes, record: Record) -> None: ...
+    def count(self, slot: int, key: bytes, record: Record) -> None: ...
+    def forget(self, key: bytes) -> None: ...
+    def note_read(self, slot: int, key: bytes) -> None: ...
+    def use(self, slot: int, key: bytes) -> None: ...
+    def last_ms(self, slot: int, key: bytes) -> int: ...
+    def frequency(self, slot: int, key: bytes) -> int: ...
+    def victim(self, may_evict: Callable[[bytes], bool]) -> bytes | None: ...

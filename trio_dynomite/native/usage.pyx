@@ -1,4 +1,10 @@
-"""The memory of a table's keys, their uses, and the choice of a key to evict, as in `storage/usage.py`.
+"""The memory of a table's keys, their uses, and the choice of a key to evict, for `maxmemory`.
+
+The store calls `weigh` at every write, and `count` for a record that may be older than the limit or the policy.
+Tombstones are `garbage`: they cannot be evicted, only collected. If no use of a key is known, its last write counts.
+
+As in Redis, the victim is the least valuable of a few random keys and of good candidates from earlier rounds.
+Source: https://valkey.io/topics/lru-cache, `evict.c`.
 
 The table counts the bytes of strings itself. The number in a key's item (`Table.listed`) is its rank. So
 random keys are compared without a look at their entries.
@@ -9,7 +15,7 @@ from libc.stdint cimport int64_t, uint32_t, uint64_t
 
 from trio_dynomite.data.record import newest
 from trio_dynomite.data.stamp import milliseconds
-from trio_dynomite.storage.sizes import weight, weight_without_core
+from trio_dynomite.storage.sizes import weight
 from trio_dynomite.storage.usage import waste
 
 from trio_dynomite.native.records cimport (
@@ -58,7 +64,7 @@ cdef class Usage:
 
     @property
     def used(self) -> int:
-        return self.table.used + self.surcharge * self.table.strings
+        return self.table.used
 
     @property
     def garbage(self) -> int:
@@ -66,7 +72,7 @@ cdef class Usage:
 
     cdef int64_t excess(self) noexcept:
         """Return the bytes above the limit."""
-        return self.table.used + self.surcharge * self.table.strings - self.limit if self.limit else 0
+        return self.table.used - self.limit if self.limit else 0
 
     def set_policy(self, str policy not None) -> None:
         cdef int order = {"random": RANDOM, "ttl": TTL, "lru": LRU, "lfu": LFU}.get(policy.split("-")[-1], NEVER)
@@ -86,8 +92,7 @@ cdef class Usage:
         if entry.form & IS_OBJECT:
             key, record = key_of(entry)[:entry.key_size], self.table.record(entry)
             has_value, expires_ms = record[1] is not None, record[3]
-            weigh = weight_without_core if self.surcharge else weight
-            self.table.resize(entry, weigh(key, record) if has_value else 0, waste(key, record))
+            self.table.resize(entry, weight(key, record) if has_value else 0, waste(key, record))
         if not has_value or self.order == NEVER:
             self.table.unlist(entry)
             return NULL

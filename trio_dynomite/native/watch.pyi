@@ -1,4 +1,16 @@
-"""The class of `watch.pyx` that Python code uses."""
+"""What Python code uses of `watch.pyx`."""
+
+from collections.abc import Callable, Sequence
+from typing import Any
+
+FILLED: int
+PRESENT: int
+REACHED: int
+TOLD: int
+
+class Steps:
+    def __init__(self, steps: Sequence[tuple[Callable[[], object], Sequence[Any]]]) -> None: ...
+    def take(self) -> None: ...
 
 class Watch:
     def __init__(self, *owners: tuple[object, str]) -> None: ...

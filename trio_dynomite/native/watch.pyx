@@ -5,13 +5,12 @@ from cpython.object cimport PyObject
 
 from trio_dynomite.native.fields cimport Field, address_of_slot, field_of, read
 
-from trio_dynomite.native import steps as _steps
-
 cdef enum:
     FIELDS_MAX = 16
     SIGNS_MAX = 64
 
-cdef int FILLED = _steps.FILLED, PRESENT = _steps.PRESENT, REACHED = _steps.REACHED, TOLD = _steps.TOLD
+cpdef enum:  # the kinds of signs (`steps.py`)
+    FILLED, PRESENT, REACHED, TOLD
 
 
 cdef inline bint _is_true(value) except -1:
@@ -82,7 +81,7 @@ cdef class Steps:
     def __init__(self, steps) -> None:
         self.acts, self.kept = [], []
         for act, signs in steps:
-            signs = signs or [_steps.Sign(-1, None)]
+            signs = signs or [(-1, None, "", (None, ""))]
             next_step = self.count + len(signs)
             if next_step > SIGNS_MAX:
                 raise ValueError(f"more than {SIGNS_MAX} signs")
@@ -113,11 +112,6 @@ cdef class Steps:
                 at = sign.next_step
             else:
                 at += 1
-
-
-def in_core(steps):
-    """Return the function that takes some steps."""
-    return Steps(steps).take
 
 
 cdef inline bint _holds(Sign* sign) except -1:

@@ -1,26 +1,20 @@
-"""Drive a node's beacon (`membership/beacon.py`) from a thread, which sends on the socket of gossip.
+"""Drive a node's beacon (`membership/beacon.py`) from a thread, which sends on the socket of gossip. Its loop
+is in `native/beacon.pyx`.
 
 The thread cannot use the node, so ticks load it with all that it may send during one turn. With a secret,
 each of these datagrams is sealed with its own number, so that none can be forged or replayed.
-
-Without the native core, the thread needs the GIL. Python code yields that every few milliseconds, but a
-single long call of a library, such as a large write to RocksDB, does not.
 """
 
-import select
 import socket
 import threading
-import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from math import inf
 from typing import TYPE_CHECKING
 
-from attrs import define, field
+from attrs import define
 
-from trio_dynomite.membership.beacon import Beacon
-from trio_dynomite.membership.messages import Address
-from trio_dynomite.native import compiled
+from trio_dynomite.native.beacon import Speaker
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.liveness.busy import BusyNodes
@@ -29,36 +23,6 @@ if TYPE_CHECKING:
 
 _LOOK_S = 1.0
 """How often the members are checked for news."""
-
-
-@define(eq=False)
-class Speaker:
-    """The thread's part."""
-
-    beacon: Beacon
-    sock: socket.socket
-    _loaded: tuple[list[list[bytes]], list[Address]] = field(factory=lambda: ([], []))
-
-    def load(self, messages: list[list[bytes]], addresses: list[Address]) -> None:
-        """Replace what it may send. Each message is sent once, in all its forms, to all numeric addresses."""
-        self._loaded = messages, addresses
-
-    def run(self, stop: int) -> None:
-        """Look at the node again and again, until the descriptor `stop` is readable."""
-        stopping, cpu_s = select.poll(), _others_cpu_s()
-        stopping.register(stop, select.POLLIN)
-        while not stopping.poll(self.beacon.look_s * 1000):
-            before_s, cpu_s, (messages, addresses) = cpu_s, _others_cpu_s(), self._loaded
-            if messages and self.beacon.speaks(time.monotonic(), cpu_s - before_s):
-                for datagram in messages.pop(0):
-                    for address in addresses:
-                        with suppress(OSError):
-                            self.sock.sendto(datagram, address)
-
-
-def _others_cpu_s() -> float:
-    """Return the CPU time of all other threads. A turn may wait for those of RocksDB."""
-    return time.process_time() - time.thread_time()
 
 
 @define(eq=False)
@@ -96,7 +60,7 @@ def beacon_on(
     address_of: Callable[[str], str | None],
 ) -> Iterator[None]:
     """Let the beacon of `busy` speak on a socket."""
-    speaker: Speaker = compiled("beacon", "Speaker", Speaker)(busy.beacon, sock)
+    speaker = Speaker(busy.beacon, sock)
     # Datagrams that wait here would be too old by the numbers of those that gossip sends meanwhile.
     loader = Loader(speaker, gossip, seal and seal.with_own_numbers(), address_of)
     before, busy.beacon, busy.on_tick = busy.on_tick, speaker.beacon, loader.tick

@@ -2,7 +2,6 @@
 
 from collections.abc import Callable
 from functools import partial
-from operator import attrgetter
 
 from attrs import evolve
 
@@ -31,11 +30,12 @@ from trio_dynomite.data.stamp import HybridClock
 from trio_dynomite.membership.member import Member
 from trio_dynomite.membership.settings import GossipSettings
 from trio_dynomite.model import Capabilities, Level
-from trio_dynomite.native import compiled
+from trio_dynomite.native.buffers import bulk_strings
+from trio_dynomite.native.ring import slot_function
 from trio_dynomite.protocol import replies
 from trio_dynomite.protocol.messages import View
 from trio_dynomite.storage.keyspace import StoreKeyspace
-from trio_dynomite.storage.memory import memory_store
+from trio_dynomite.storage.memory import NativeStore
 from trio_dynomite.storage.native_keyspace import keyspace_class
 from trio_dynomite.storage.store import Store
 from trio_dynomite.topology.cluster_map import with_owner
@@ -45,15 +45,9 @@ from trio_dynomite.topology.ring import Ring
 from trio_dynomite.turn import Turn
 
 
-def slot_function(partitioner: Partitioner) -> Callable[[bytes], int]:
-    """Return the partitioner's `slot`, compiled if possible: fetches and digests call it for each key."""
-    slot: Callable[[bytes], int] = compiled("ring", "slot_function", attrgetter("slot"))(partitioner)
-    return slot
-
-
 def in_memory(partitioner: Partitioner) -> Store:
     """Make a store of the memory engine."""
-    return memory_store(slot_function(partitioner))
+    return NativeStore(slot_function(partitioner))
 
 
 def fingerprint_of(primaries: str, partitioner: Partitioner, able: Capabilities) -> str:
@@ -76,7 +70,7 @@ def build_coordinator(
     view: View | None = None,
 ) -> Coordinator:
     """Make the coordinator of node `name`, with everything that belongs to it. A proxy has a `view`."""
-    replies.bulk_strings = compiled("buffers", "bulk_strings", replies.bulk_strings)
+    replies.bulk_strings = bulk_strings
     members = settings.members if view is None else (*view.nodes, *settings.members)
     node = next(member for member in members if member.name == name)
     partitioner = make(settings.cluster.partitioner, settings.cluster.hash_tag)

@@ -27,6 +27,7 @@ from trio_dynomite.membership.member import Member
 from trio_dynomite.membership.messages import cluster_head
 from trio_dynomite.model import NodeState
 from trio_dynomite.native.steps import Step, filled, in_order, present, reached
+from trio_dynomite.native.watch import Watch
 from trio_dynomite.node import following
 from trio_dynomite.node.coordinator_factory import build_coordinator, gossip_settings, in_memory
 from trio_dynomite.node.services import SideJobs
@@ -49,7 +50,6 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.hints.keeper import HintKeeper
     from trio_dynomite.config import Settings
     from trio_dynomite.coordinator.coordinator import Coordinator
-    from trio_dynomite.native.watch import Watch
     from trio_dynomite.protocol.messages import View
     from trio_dynomite.storage.store import Store
     from trio_dynomite.topology.partitioner import Partitioner
@@ -98,7 +98,6 @@ class RawNode:
 
     def _watch_leftovers(self) -> Watch:
         """Watch where a late step of `end` can leave work for an earlier one."""
-        from trio_dynomite.native.watch import Watch  # compiled, or not
 
         coordinator = self.coordinator
         assert isinstance(coordinator.uncommitted, UncommittedWrites)

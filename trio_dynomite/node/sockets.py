@@ -6,13 +6,14 @@ from functools import partial
 from typing import TYPE_CHECKING, cast
 
 from trio_dynomite.coordinator.coordinator import LAPSE_S
+from trio_dynomite.native.poll import Loop
 from trio_dynomite.native.steps import filled, reached
+from trio_dynomite.native.tls import Tls
 from trio_dynomite.network.hub.clock import both_clocks
 from trio_dynomite.network.hub.hub import Hub
 from trio_dynomite.network.hub.tls import TlsPipe
 
 if TYPE_CHECKING:
-    from trio_dynomite.native.poll import Loop
     from trio_dynomite.network.hub.channel import Channel
     from trio_dynomite.node.raw import RawNode
     from trio_dynomite.server.connection.connection import Connection
@@ -40,8 +41,6 @@ def make_hub(
     coordinator.look_at_clock, hub.between = look_at_clock, coordinator.keep_time
     raw.server.connections.on_error = on_error
     if native is not None:
-        from trio_dynomite.native.poll import Loop  # compiled, or not
-
         hub.quick = Loop(native.core, hub, coordinator.keep_pace, set_time, raw.is_unfinished, native.fail)
     return hub
 
@@ -59,8 +58,6 @@ def open_client(hub: Hub, connection: Connection, pipe: Channel | TlsPipe, chann
     if client is not None:
         tls = None
         if isinstance(pipe, TlsPipe):
-            from trio_dynomite.native.tls import Tls  # compiled, or not
-
             tls = Tls(pipe.tls, pipe.incoming, pipe.outgoing)
             client.resume = _followed_by(client.resume, pipe.read_on)
         cast("Loop", hub.quick).add(channel.fd, client, tls, channel.write, channel.spool)

@@ -20,9 +20,10 @@ from trio_dynomite.config.checks import lack_of_rocksdict
 from trio_dynomite.config.servers import NO_FILE
 from trio_dynomite.coordinator.coordinator import Coordinator
 from trio_dynomite.errors import BackupError, ConfigError, ConfigProblem, DynomiteError
+from trio_dynomite.native.ring import slot_function
 from trio_dynomite.network.hub.clock import wall_ms
 from trio_dynomite.node import allocator
-from trio_dynomite.node.coordinator_factory import in_memory, slot_function
+from trio_dynomite.node.coordinator_factory import in_memory
 from trio_dynomite.node.events import log_event
 from trio_dynomite.node.leftovers import (
     check_leftovers,
@@ -214,7 +215,7 @@ def _from_snapshot(path: Path, partitioner: Partitioner) -> Store:
 def _on_redis(settings: Settings, path: Path, partitioner: Partitioner) -> Store:
     from trio_dynomite.storage.redis.driver import RedisDriver
     from trio_dynomite.storage.redis.room import Room
-    from trio_dynomite.storage.remote.in_core import listed_store_class
+    from trio_dynomite.storage.remote.listed import ListedStore
 
     # Of a server that has a file, and was started by the node, the disk is looked at.
     has_disk = settings.redis.address is None and settings.redis.append_only != NO_FILE
@@ -223,7 +224,7 @@ def _on_redis(settings: Settings, path: Path, partitioner: Partitioner) -> Store
     if settings.redis.is_limited_by_node:
         room.managed = settings.redis.memory, settings.redis.memory_policy
     slot_of = slot_function(partitioner)
-    store = listed_store_class()(
+    store = ListedStore(
         slot_of,
         driver=RedisDriver(slot_of),
         cache_bytes=settings.storage.cache,

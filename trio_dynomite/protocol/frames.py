@@ -66,7 +66,7 @@ class Ability(enum.IntEnum):
     # Groups with any commands on keys of one replica set, and groups of reads at any level.
     ANY_GROUPS = 1 << 20
     KEY_LOCKS = 1 << 21  # locks, and requests on keys of several primaries; all nodes of a cluster or none
-    SMALL_KEYS = 1 << 25  # its strings take the memory that they take in the native core
+    SMALL_KEYS = 1 << 25  # always set: without it, nodes of 0.5.0 would count their keys as larger
     # The node records the replies to groups with a request id (`coordinator/once/`), and keeps its grants.
     REQUEST_IDS = 1 << 31
     PROXY = 1 << 40  # the node is a proxy, and no member (`connections/proxies.py`)

@@ -4,16 +4,12 @@ A command is **regular** if its spec says where its keys are. The core then chec
 the keys itself. For the others, it asks Python (`native.py`).
 """
 
-from typing import TYPE_CHECKING
-
 from trio_dynomite.commands.databases import MOVE
 from trio_dynomite.commands.memcached import specs as items
 from trio_dynomite.commands.spec import CommandSpec, Routing
 from trio_dynomite.commands.table import SPECS
 from trio_dynomite.coordinator.requests.internal_commands import AS, IN, TRANSACTION
-
-if TYPE_CHECKING:
-    from trio_dynomite.native.table import Commands
+from trio_dynomite.native.table import Command, Commands
 
 _FORMS = (AS, IN, MOVE, TRANSACTION, items.GET, items.SET, items.MG, items.MS)
 """What nodes send each other in the place of a client's requests."""
@@ -35,7 +31,6 @@ def _is_regular(spec: CommandSpec) -> bool:
 
 def core_commands() -> Commands:
     """Make the table of one core."""
-    from trio_dynomite.native.table import Command, Commands  # compiled, or not
 
     children = [spec for parent in SPECS.values() for spec in parent.subcommands.values() if is_on_keys(spec)]
     others = {*_OF_SESSIONS, *[spec.container.encode() for spec in children]}

@@ -8,6 +8,7 @@ restrictions, its name is sent along (`internal_commands.AS`), and every command
 that user.
 """
 
+import os
 from collections.abc import Callable
 from functools import partial
 from time import monotonic
@@ -34,7 +35,7 @@ from trio_dynomite.coordinator.requests.internal_commands import AS, IN, LISTS, 
 from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.errors import CommandError
 from trio_dynomite.model import Level
-from trio_dynomite.native import lua_bridge
+from trio_dynomite.native.lua import Bridge, link
 from trio_dynomite.protocol.calls import Publish, PublishToShard, Source
 from trio_dynomite.protocol.replies import OK, PONG, ZERO, bulk, integer, text_of
 from trio_dynomite.server.confirming import confirmed, why_too_few
@@ -97,7 +98,7 @@ def host_scripts(server: Server) -> ScriptHost:
         clock=ScriptClock(coordinator.roster).read,
         quick_clock=monotonic,
         begin_undo=Undo,
-        make_bridge=lua_bridge(LUA_LIBRARY),
+        make_bridge=lua_bridge(),
         sources_max=server.settings.limits.scripts,
         time_max_s=server.settings.timeouts.script,
         seed=coordinator.keyspace.rng.randrange(1 << 31),
@@ -302,3 +303,8 @@ def _publish_later(server: Server, words: list[bytes]) -> None:
         coordinator.messages.add(replica_set, Message(words, Source.SCRIPT))
 
     server.scripts.undo.hold(publish)
+
+
+def lua_bridge() -> type[Bridge] | None:
+    """Return what lets the core run the calls of scripts; None if this build of lupa hides Lua's names."""
+    return Bridge if link(os.fsencode(LUA_LIBRARY)) else None

@@ -33,8 +33,16 @@ from trio_dynomite.coordinator.requests.internal_commands import INTERNAL, TRY_R
 from trio_dynomite.coordinator.requests.primary_reads import compares_first
 from trio_dynomite.data.databases import MARK, prefix_of
 from trio_dynomite.errors import CommandError
-from trio_dynomite.native import why_missing
+from trio_dynomite.native import ring, running
+from trio_dynomite.native.clients import Client, ReplicaSet, Rights
+from trio_dynomite.native.core import Core
+from trio_dynomite.native.effects import Effects
+from trio_dynomite.native.placing import Placer
+from trio_dynomite.native.script_calls import ScriptCalls
 from trio_dynomite.native.steps import Step, filled, told
+from trio_dynomite.native.table import Commands
+from trio_dynomite.native.tallies import Tallies
+from trio_dynomite.native.watch import Watch
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.protocol.requests import ARGUMENT_BYTES
 from trio_dynomite.server.connection.connection import STREAM_BYTES, TURN_BYTES, Connection, Runner
@@ -51,10 +59,6 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.homes.routing import HomeRouting
     from trio_dynomite.coordinator.replication.sending import Sender
     from trio_dynomite.coordinator.routing.table import RoutingTable
-    from trio_dynomite.native.clients import Client, Rights
-    from trio_dynomite.native.core import Core
-    from trio_dynomite.native.table import Commands
-    from trio_dynomite.native.watch import Watch
     from trio_dynomite.server.server import Server
     from trio_dynomite.server.session import Session
     from trio_dynomite.topology.ring import Ring
@@ -75,6 +79,8 @@ class NativeServer:
     commands: Commands
     on_items: Callable[[bytes, int], None] = lambda verb, count: None
     """Counts requests of memcached's clients."""
+    declines_all: bool = False
+    """Whether Python runs all requests, as it does in trouble. So the simulator tries that route, too."""
     _ring: Ring | None = field(default=None, init=False)
     """The ring whose replica sets the core knows."""
     _served: dict[Connection, Client] = field(factory=dict, init=False)
@@ -92,11 +98,10 @@ class NativeServer:
     """All that `_learn_modes` and `_learn_ring` depend on."""
 
     def __attrs_post_init__(self) -> None:
-        from trio_dynomite.native.watch import Watch  # compiled, or not
 
         server, coordinator = self.server, self.server.coordinator
         self._modes = Watch(
-            (self, "_is_late"),
+            (self, "_is_late declines_all"),
             (server.connections, "modes"),
             (server.pause, "is_for_all"),
             (server.limits, "unfinished"),
@@ -104,7 +109,6 @@ class NativeServer:
             (server.homes.routing, "homing"),
             (coordinator.table, "ring"),
             (coordinator.eviction, "is_limited limit"),
-            (coordinator.roster.types, "refusal"),
             (coordinator.store, "is_congested may_forget encodes_anew"),
             (coordinator.store.health, "failure shortage"),
         )
@@ -113,7 +117,6 @@ class NativeServer:
 
     def admit(self, connection: Connection) -> None:
         """Give the core a part in serving a new client."""
-        from trio_dynomite.native.clients import Client  # compiled, or not
 
         connection.client = client = Client(connection.session, self.core.resumed)
         client.resume = partial(self._resume, connection, client)
@@ -205,8 +208,6 @@ class NativeServer:
         if selectors is not user.selectors:
             selectors, known = self._rights[user] = user.selectors, {}
         if database not in known:
-            from trio_dynomite.native.clients import Rights  # compiled, or not
-
             known[database] = Rights(partial(grants, proxy(user), database=database))
         return known[database]
 
@@ -232,7 +233,7 @@ class NativeServer:
         core.is_congested = self.server.coordinator.store.is_congested
         core.tallies.times_each = bool(modes & TIMED)
         core.tallies.slow_ns = int(min(self.server.statistics.tallies.slow_s, _NEVER_S) * 1e9)
-        self._is_troubled = self._has_trouble()
+        self._is_troubled = self.declines_all or self._has_trouble()
         coordinator = self.server.coordinator
         withholds = bool(coordinator.roster.types.refusal) or coordinator.store.encodes_anew
         if withholds is not self._withholds:
@@ -393,9 +394,6 @@ def _log_slow(server: Server, session: Session, slow: bytes | list[bytes], secon
 
 
 def _set_ring(core: Core, table: RoutingTable, sender: Sender) -> None:
-    from trio_dynomite.native.clients import ReplicaSet  # compiled, or not
-    from trio_dynomite.native.effects import Effects  # compiled, or not
-    from trio_dynomite.native.ring import Ring  # compiled, or not
 
     sender.native_effects = Effects
     natives = []
@@ -408,7 +406,7 @@ def _set_ring(core: Core, table: RoutingTable, sender: Sender) -> None:
         natives.append(replica_set.native)
     bounds = table.ring.bounds
     numbers = [table.of_position(bound).number for bound in bounds]
-    core.placer.set_ring(Ring(table.ring.partitioner, bounds, numbers), natives)
+    core.placer.set_ring(ring.Ring(table.ring.partitioner, bounds, numbers), natives)
 
 
 def _rules_for_core(routing: HomeRouting) -> list[tuple[bytes | None, bytes, bool]] | None:
@@ -427,11 +425,6 @@ def native_server(server: Server) -> NativeServer | None:
     store = coordinator.store
     if not isinstance(store, InCore):
         return None
-    from trio_dynomite.native import running  # compiled, or not
-    from trio_dynomite.native.core import Core
-    from trio_dynomite.native.placing import Placer
-    from trio_dynomite.native.script_calls import ScriptCalls
-    from trio_dynomite.native.tallies import Tallies
 
     store.count_as(coordinator.keyspace.origin)
     commands = core_commands()
@@ -449,7 +442,7 @@ def native_server(server: Server) -> NativeServer | None:
 
     def begin_script(keyspace: object, may_write: bool) -> object:
         is_observed = server.connections.modes & MONITORED or server.tracking.follows_scripts
-        return None if is_observed else script_calls.begin(keyspace, may_write)
+        return None if is_observed or native.declines_all else script_calls.begin(keyspace, may_write)
 
     server.scripts.native_calls = begin_script
     routing = coordinator.homes.routing
@@ -472,4 +465,4 @@ def core_of(server: Server) -> str:
     """Describe which core runs commands, and why, if it is not the native one."""
     if server.connections.native is not None:
         return "native"
-    return f"Python: {why_missing() or 'the native core does not serve memcached or a plain cache'}"
+    return "Python: the native core does not serve memcached or a plain cache"

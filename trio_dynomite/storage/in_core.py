@@ -1,7 +1,7 @@
 """What all stores have in common whose records are in the native core's table: all of them, or a cache."""
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from attrs import define, field
 
@@ -11,14 +11,13 @@ from trio_dynomite.data.effect import Flat
 from trio_dynomite.data.elements import ACTS, CELLS
 from trio_dynomite.data.record import STAMP, tombstone, with_body
 from trio_dynomite.data.uses import Uses
+from trio_dynomite.native import records
+from trio_dynomite.native.keyspace import Keyspace
+from trio_dynomite.native.merging import Merger
+from trio_dynomite.native.records import Table
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.native_bodies import NativeBodies
 from trio_dynomite.storage.store import Question, Store
-
-if TYPE_CHECKING:
-    from trio_dynomite.native.keyspace import Keyspace
-    from trio_dynomite.native.merging import Merger
-    from trio_dynomite.native.records import Table
 
 
 @define(repr=False, slots=False)  # so that it can be mixed with an engine's class
@@ -33,8 +32,6 @@ class InCore(Store):
 
     def _make_table(self) -> None:
         """Make the table, which also has the figures of the slots."""
-        from trio_dynomite.native import records  # compiled, or not
-        from trio_dynomite.native.keyspace import Keyspace
 
         self._table = table = records.Table(SLOTS)
         self.sums, self.absent_at = records.Sums(table), records.AbsentAt(table)
@@ -107,7 +104,6 @@ class BodiesInCore(InCore):
     _bodies: NativeBodies = field(factory=NativeBodies, init=False)
 
     def _make_table(self) -> None:
-        from trio_dynomite.native.merging import Merger  # compiled, or not
 
         super()._make_table()
         self.merger = Merger(self._table, self, self._bodies, super()._apply)

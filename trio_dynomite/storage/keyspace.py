@@ -57,13 +57,14 @@ from trio_dynomite.data.splices import differences, splices_size
 from trio_dynomite.data.stamp import CLOCKS_MS, NODE_BITS, TICK, HybridClock, expiry_at, milliseconds, pack
 from trio_dynomite.data.stream import STREAM
 from trio_dynomite.errors import CommandError
+from trio_dynomite.native.usage import Usage
 from trio_dynomite.storage.copies import copied
 from trio_dynomite.storage.expiry import FIELDS_A_SLICE, expire_key, strip
 from trio_dynomite.storage.reads import NOT_READ, Reads
 from trio_dynomite.storage.sequences import ListView, StreamView, make, patch
 from trio_dynomite.storage.sizes import LARGE_BYTES, size_of, weight_of_any
 from trio_dynomite.storage.store import Store
-from trio_dynomite.storage.usage import Usage
+from trio_dynomite.storage.usage import HotKeys
 from trio_dynomite.storage.views import ExpiringHashView, HashView, SetView, SortedSetView
 
 _TOUCHED_MAX = 4096
@@ -123,7 +124,7 @@ class StoreKeyspace(Reads):
     """The letters of the events that are published. The native core makes no others."""
     touched: dict[bytes, int] = field(factory=dict)
     """For the latest few thousand keys, the wall-clock milliseconds of their last TOUCH."""
-    accesses: Usage | None = None
+    accesses: Usage | HotKeys | None = None
     """Tracks reads, if a policy of `maxmemory` needs them."""
     key: bytes | None = None
     """The last key that was located: its slot need not be computed again."""
@@ -145,7 +146,7 @@ class StoreKeyspace(Reads):
         """The time for replies."""
         return self.clock.now_ms
 
-    def track(self, accesses: Usage | None) -> None:
+    def track(self, accesses: Usage | HotKeys | None) -> None:
         """Set `accesses`."""
         self.accesses = accesses
 

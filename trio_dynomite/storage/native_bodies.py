@@ -11,25 +11,20 @@ from trio_dynomite.data.containers import MemoryContainers
 from trio_dynomite.data.record import COUNTS, Record
 from trio_dynomite.data.sequence import ListBody
 from trio_dynomite.data.stream import StreamBody
+from trio_dynomite.native.cells import NativeCells
+from trio_dynomite.native.entries import Entries
+from trio_dynomite.native.sequence import Sequence
 
 
 class NativeBodies(MemoryContainers):
     """The containers of lists and streams in the core. Its bodies of cells need none."""
 
     is_in_core = True
-
-    def __init__(self) -> None:
-        from trio_dynomite.native.cells import NativeCells  # compiled, or not
-        from trio_dynomite.native.entries import Entries  # compiled, or not
-        from trio_dynomite.native.sequence import Sequence  # compiled, or not
-        from trio_dynomite.native.tree import free_garbage  # compiled, or not
-
-        self.new_cells, self._sequence, self._entries = NativeCells, Sequence, Entries
-        self.free_garbage = free_garbage
+    new_cells = NativeCells
 
     def sequence(self) -> Any:
         """Make an empty sequence."""
-        return self._sequence()
+        return Sequence()
 
     def slice(self, sequence: Any, start: int, stop: int) -> list[bytes]:
         """Return a slice of a sequence."""
@@ -38,13 +33,13 @@ class NativeBodies(MemoryContainers):
 
     def entries(self) -> Any:
         """Make empty entries."""
-        return self._entries()
+        return Entries()
 
     def adopted(self, record: Record) -> Record:
         """Return `record` with a native body, if it has a collection. The old body is not changed."""
         body = record[COUNTS]
         if type(body) is PythonCells:
-            cells = self.new_cells(body.kind)
+            cells = NativeCells(body.kind)
             cells.merge(body, 0)
             return (*record[:COUNTS], cells)
         if (type(body) is ListBody or type(body) is StreamBody) and body.containers is not self:

@@ -6,12 +6,14 @@ from typing import Any
 
 from attrs import define, field
 
+from trio_dynomite.native.usage import Usage
+from trio_dynomite.native.views import Access
 from trio_dynomite.storage.in_core import BodiesInCore
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.reads import NOT_READ
 from trio_dynomite.storage.sequences import ListView, StreamView
 from trio_dynomite.storage.store import Store
-from trio_dynomite.storage.usage import HotKeys, Usage
+from trio_dynomite.storage.usage import HotKeys
 from trio_dynomite.storage.views import HashView, SetView, SortedSetView
 
 _VIEWS = (HashView, SetView, SortedSetView, ListView, StreamView)
@@ -39,7 +41,6 @@ class NativeKeyspace(StoreKeyspace):
     _access: Any = field(init=False)
 
     def __attrs_post_init__(self) -> None:
-        from trio_dynomite.native.views import Access  # compiled, or not
 
         assert isinstance(self.store, BodiesInCore)
         self._access = access = Access(self.store.merger, self, StoreKeyspace, _VIEWS, NOT_READ)
@@ -47,7 +48,7 @@ class NativeKeyspace(StoreKeyspace):
         self.expire, self.delete = access.expire, access.delete
         self.track(None)
 
-    def track(self, accesses: Usage | None) -> None:
+    def track(self, accesses: Usage | HotKeys | None) -> None:
         """As in `StoreKeyspace`. The core's views report reads only to the core's `Usage`."""
         self.accesses = accesses
         # The lists, streams and opaque values of a storage server note their changes in Python.

@@ -10,7 +10,7 @@ from attrs import define, field
 
 from trio_dynomite.data.record import VALUE
 from trio_dynomite.storage.contract import SLOTS
-from trio_dynomite.storage.memory import MemoryStore
+from trio_dynomite.storage.memory import NativeStore
 
 _AT_ONCE = 2000
 
@@ -23,7 +23,7 @@ class Scale:
     """For each slot, the mean bytes of a key."""
     _next: int = 0
 
-    def weigh(self, store: MemoryStore) -> int:
+    def weigh(self, store: NativeStore) -> int:
         """Return the bytes of the keys with a value."""
         filled = [*store.filled(range(self._next, SLOTS)), *store.filled(range(self._next))]
         means, left = self._means, _AT_ONCE

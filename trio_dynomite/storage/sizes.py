@@ -38,13 +38,6 @@ def weight(key: bytes, record: Record) -> int:
     return _STRING + len(key) + body.content_size() + body.overhead()
 
 
-def weight_without_core(key: bytes, record: Record) -> int:
-    """Estimate the `weight` of a record on a replica that lacks the native core."""
-    body: Body = record[COUNTS]
-    native = body.core_size if has_body(record) else 0
-    return _STRING + len(key) + native + body.overhead() if native else weight(key, record)
-
-
 def dead_weight(record: Record) -> int:
     """Estimate the bytes of the tombstones of a record's elements."""
     body = record[COUNTS]

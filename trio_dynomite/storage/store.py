@@ -31,7 +31,6 @@ from typing import Any, ClassVar
 
 from attrs import Factory, define, field
 
-from trio_dynomite.commands.keyspace import Chance
 from trio_dynomite.commands.module_specs import Module
 from trio_dynomite.data import effect, elements
 from trio_dynomite.data.cells import Cells
@@ -67,10 +66,11 @@ from trio_dynomite.data.record import (
     newest,
     tombstone,
 )
-from trio_dynomite.data.stamp import NODE_BITS, HybridClock, is_partial, milliseconds
+from trio_dynomite.data.stamp import NODE_BITS, is_partial, milliseconds
 from trio_dynomite.data.uses import Uses, uses_of_effects
 from trio_dynomite.errors import UnreadableError
 from trio_dynomite.model import Capabilities
+from trio_dynomite.native.usage import Usage
 from trio_dynomite.protocol.frames import decode_effects
 from trio_dynomite.storage.contract import KEYS_A_STEP, SLOTS, NameLists, hash_of
 from trio_dynomite.storage.expiry_index import Calendar, ExpiryIndex
@@ -81,7 +81,6 @@ from trio_dynomite.storage.metadata import Metadata
 from trio_dynomite.storage.patches import Patches
 from trio_dynomite.storage.rollback_log import RollbackLog
 from trio_dynomite.storage.start import Start
-from trio_dynomite.storage.usage import Usage
 from trio_dynomite.storage.watched import Recounting, Watched
 
 Question = bytes | list[bytes]
@@ -222,10 +221,6 @@ class Store(Listing):
 
     def count_as(self, origin: int) -> None:
         """Tell the native core, if there is one, the origin of this node's counts."""
-
-    def new_usage(self, clock: HybridClock, rng: Chance) -> Usage:
-        """Make an object for `usage`."""
-        return Usage(clock, rng)
 
     @property
     def due_s(self) -> float:

@@ -23,7 +23,8 @@ from trio_dynomite.storage.redis.room import Room
 from trio_dynomite.storage.redis.writes import is_simple
 from trio_dynomite.storage.remote.cache import Entry
 from trio_dynomite.storage.remote.driver import Change, FullError, Head, Outcome, head_of
-from trio_dynomite.storage.remote.in_core import SplitCache, listed_store_class
+from trio_dynomite.storage.remote.listed import ListedStore
+from trio_dynomite.storage.remote.split import SplitCache
 from trio_dynomite.storage.remote.store import RemoteStore
 from trio_dynomite.testing.space import Space
 from trio_dynomite.topology.partitioner import Partitioner
@@ -269,7 +270,7 @@ class SimServer:
     _free_s: float = 0.0
     _has_requests: bool = False
 
-    def open_store(self, partitioner: Partitioner, *, has_core: bool = True) -> Store:
+    def open_store(self, partitioner: Partitioner) -> Store:
         """Start a new run of the node."""
         self._run_number += 1
         if self.is_lost_with_node:
@@ -278,7 +279,7 @@ class SimServer:
         self._slot_of = partitioner.slot
         self._index()
         driver = SimListingDriver(partitioner.slot)
-        store = listed_store_class(has_core=has_core)(
+        store = ListedStore(
             partitioner.slot,
             driver=driver,
             cache_bytes=_CACHE_BYTES,

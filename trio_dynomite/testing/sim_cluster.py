@@ -84,13 +84,13 @@ class SimCluster:
         seeds: str | None = None,
         settings: Changes = _NO_CHANGES,
         seed: int = 1,
-        has_core: bool = True,
+        uses_core: bool = True,
     ) -> None:
         assert isinstance(seeds, str | None), 'seeds are names of nodes, such as "a1 b1"'
         self._simulation = Simulation(layout(), seed)
         self._machines = _Machines()
         self._tables: dict[str, NodeSettings] = {}
-        self._storage, self._has_core = storage, has_core
+        self._storage, self._uses_core = storage, uses_core
         self._changes = {"cluster.seeds": seeds, **settings}
         self.add(nodes)
         if seeds is None:
@@ -171,7 +171,7 @@ class SimCluster:
         *,
         storage: Storage | None = None,
         settings: Changes = _NO_CHANGES,
-        has_core: bool = True,
+        uses_core: bool = True,
     ) -> None:
         """Set up machines, with the first settings of the cluster and these. Their files list no other."""
         for name in nodes.split():
@@ -179,7 +179,7 @@ class SimCluster:
             self._tables[name] = table = _table_of(name)
             file = evolve(self._simulation.settings, nodes=(table,))
             node = SimNode(
-                self._simulation, name, file, alias=table.name, has_core=has_core and self._has_core
+                self._simulation, name, file, alias=table.name, uses_core=uses_core and self._uses_core
             )
             self._simulation.nodes[name], self._simulation.hosts[name] = node, name
             self._machines[name] = Machine(node, storage or self._storage)
@@ -196,7 +196,7 @@ class SimCluster:
             for setting, value in settings.items():
                 place, _, key = setting.partition(".")
                 file = _changed(file, place, key, value)
-            proxy = SimProxy(self._simulation, name, file, has_core=self._has_core)
+            proxy = SimProxy(self._simulation, name, file, uses_core=self._uses_core)
             proxy.datacenter, proxy.changed = datacenter_of(name[1:]), tuple(settings)
             self._simulation.nodes[name], self._machines[name] = proxy, Machine(proxy, "memory")
             proxy.start()

@@ -136,8 +136,8 @@ class SimNode:
     """The storage was read, and the node may connect to peers."""
     run_number: int = 0
     """The number of starts. Events from earlier runs are ignored."""
-    has_core: bool = True
-    """Whether it uses the native core, where that is compiled."""
+    uses_core: bool = True
+    """Whether the native core runs requests. If not, all take the route through Python."""
     view: View | None = None
     """With which a proxy starts."""
     changed: tuple[str, ...] = ()
@@ -198,6 +198,8 @@ class SimNode:
             view=self.view,
             keeps=self.changed,
         )
+        if raw.native is not None:
+            raw.native.declines_all = not self.uses_core
         self.coordinator, self.front, self._read = raw.coordinator, raw.server, self.settings
         if self.view is None:
             self.front.shared_users.open(self.users, partial(setattr, self, "users"), uses_files=True)
@@ -272,9 +274,9 @@ class SimNode:
             simulation.timeline.after(simulation.rng.uniform(0, 0.02), lambda: self._ask_seeds(run_number))
 
     def _store_maker(self) -> Callable[[Partitioner], Store]:
-        make: Callable[[Partitioner], Store] = in_memory if self.has_core else _without_core
+        make: Callable[[Partitioner], Store] = in_memory
         if self.server is not None:
-            make = partial(self.server.open_store, has_core=self.has_core)
+            make = self.server.open_store
         elif self.disk is not None:
             make = partial(self.disk.open_store, make)
         make = partial(self._remembering, make)
@@ -561,10 +563,6 @@ class SimNode:
                 self.turn(act)
 
         return turn
-
-
-def _without_core(partitioner: Partitioner) -> Store:
-    return MemoryStore(partitioner.slot)
 
 
 def ask_seeds(node: SimNode, turn: Turn) -> None:

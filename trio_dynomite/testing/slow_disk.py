@@ -49,8 +49,6 @@ _OF_STALLS = "num-immutable-mem-table", "is-write-stopped", "actual-delayed-writ
 class Owner(Protocol):
     """The node of a disk."""
 
-    has_core: bool
-
     def run_turn(self) -> Callable[[Callable[[], None]], None]:
         """Return what runs a function in a turn, unless this run has ended."""
 
@@ -120,7 +118,6 @@ class SlowDisk(SimDisk):
             room=lambda: 0 if self.space.is_full else _ROOM,
             tuning=evolve(_TUNING, durability=ALWAYS) if self.is_synced else _TUNING,
             cache_bytes=self.rng.choice(_CACHES),
-            has_core=self.node.has_core,
         )
         store.fetcher.reader, store.name_lists = self, partial(DiskNameLists, self._path)
         store.start = store.start.after(self._last, b"", engine="", place="", boot=str(self._boots))

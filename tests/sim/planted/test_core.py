@@ -9,12 +9,9 @@ from tests.sim.planted.planting import Plant, find
 from trio_dynomite.coordinator.coordinator import Coordinator
 from trio_dynomite.coordinator.replication.sending import Sender
 from trio_dynomite.data.stamp import horizon_at
-from trio_dynomite.native import why_missing
 from trio_dynomite.node import raw
 from trio_dynomite.protocol.requests import Limits, RequestReader
 from trio_dynomite.server.native import NativeServer, native_server
-
-pytestmark = pytest.mark.skipif(why_missing() is not None, reason=f"no native core: {why_missing()}")
 
 
 def around_serve(patch: pytest.MonkeyPatch, faulty: Callable[..., bool]) -> None:

@@ -206,7 +206,7 @@ def test_a_wrong_merge_of_concurrent_writes_is_found(plant, commands, right, mon
     """Few storms let an effect arrive just after its base was replaced."""
 
     def read_after_both():
-        cluster, (first, here, there, read) = SimCluster.started("a1 x1", has_core=False), commands
+        cluster, (first, here, there, read) = SimCluster.started("a1 x1", uses_core=False), commands
         cluster.ask("a1", first)
         cluster.wait(0.5)
         cluster.delay("a1", "x1", 0.2)

@@ -12,7 +12,7 @@ from trio_dynomite.commands.table import lookup
 from trio_dynomite.coordinator.coordinator import Coordinator
 from trio_dynomite.model import Level
 from trio_dynomite.node.coordinator_factory import build_coordinator
-from trio_dynomite.storage.memory import memory_store
+from trio_dynomite.storage.memory import NativeStore
 from trio_dynomite.testing.client import Client
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.sim_node import EPOCH_MS
@@ -54,7 +54,7 @@ def decoded(reply: bytes) -> Any:
     return value
 
 
-def lone_node(partitioner: str = "slots", make_store: MakeStore = memory_store) -> Lone:
+def lone_node(partitioner: str = "slots", make_store: MakeStore = NativeStore) -> Lone:
     """A node that serves."""
     coordinator = build_coordinator(
         layout([1], partitioner=partitioner),

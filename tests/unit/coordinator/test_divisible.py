@@ -24,7 +24,7 @@ def test_commands_with_too_many_keys_run_in_parts(nodes: str, monkeypatch: pytes
 def test_read_takes_locks_if_a_node_returns_no_digest(monkeypatch: pytest.MonkeyPatch) -> None:
     older = {name: spec for name, spec in INTERNAL.items() if spec is not WITH_DIGEST}
     monkeypatch.setattr(serving, "INTERNAL", MappingProxyType(older))
-    cluster = SimCluster.started(SIX, has_core=False)
+    cluster = SimCluster.started(SIX, uses_core=False)
     assert cluster.ask("a1", *[f"SET {key} {key}" for key in KEYS], MGET) == KEYS
     assert cluster.total("keys_borrowed") == len(KEYS)
 

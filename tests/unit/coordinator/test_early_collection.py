@@ -27,12 +27,12 @@ ONE, QUORUM = Level.DC_ONE, Level.DC_QUORUM
 LIMIT = 40_000
 
 
-def cache(racks: int, policy: str, on_server: str = "", *, has_core: bool = True) -> Simulation:
+def cache(racks: int, policy: str, on_server: str = "", *, uses_core: bool = True) -> Simulation:
     limits = Limits(max_memory=LIMIT, max_memory_policy=policy)
     made = Simulation(evolve(layout([1] * racks, repair=Repair(interval=0.3)), limits=limits), 1)
     made.give_disks()
     for node in made.nodes.values():
-        node.has_core = has_core
+        node.uses_core = uses_core
     if on_server:
         made.nodes[on_server].disk, made.nodes[on_server].server = None, SimServer(made.timeline, Random(1))
     made.start()
@@ -70,13 +70,13 @@ def test_early_tombstone_collection_keeps_increments_of_a_key_that_is_locked_mea
     assert client(f"HMGET $a kept {fields[0]}") == [b"1", b"1"]
 
 
-@pytest.mark.parametrize("has_core", [True, False])
+@pytest.mark.parametrize("uses_core", [True, False])
 def test_replica_that_collects_tombstones_first_keeps_new_increments(
-    has_core: bool, monkeypatch: pytest.MonkeyPatch
+    uses_core: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(Store, "is_huge", lambda self, slot: True)
     monkeypatch.setattr(NativeStore, "collect_plain", Store.collect_plain)
-    cluster = Cluster(made := cache(3, "allkeys-lru", has_core=has_core))
+    cluster = Cluster(made := cache(3, "allkeys-lru", uses_core=uses_core))
     first, second, third = made.nodes[A].coordinator.table.of_key(b"{t}").local_names
     client, replica = cluster.client(first, QUORUM), made.nodes[second].coordinator
     made.crash(third)
@@ -97,14 +97,14 @@ def test_replica_that_collects_tombstones_first_keeps_new_increments(
     assert cluster.client(second).all(f"HGET {{t}} {names[0]}", "GET {t}gone") == [b"1", b"1"]
 
 
-@pytest.mark.parametrize("has_core", [True, False])
+@pytest.mark.parametrize("uses_core", [True, False])
 def test_early_tombstone_collection_in_another_datacenter_deletes_no_new_increment(
-    has_core: bool, monkeypatch: pytest.MonkeyPatch
+    uses_core: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     limits = Limits(max_memory=LIMIT, max_memory_policy="allkeys-lru")
     made = Simulation(evolve(layout([1, 1, 1], [1]), limits=limits), 1)
     for node in made.nodes.values():
-        node.has_core = has_core
+        node.uses_core = uses_core
     made.start()
     cluster = Cluster(made)
     first, _, third = made.nodes[A].coordinator.table.of_key(b"{t}").local_names
@@ -150,7 +150,7 @@ def test_changes_kept_for_large_values_after_transactions_take_bounded_memory(
 def test_tombstone_collection_by_an_isolated_primary_deletes_no_new_counter(
     successor: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    made = cache(3, "volatile-lru", has_core=successor != "python")
+    made = cache(3, "volatile-lru", uses_core=successor != "python")
     first, second, third = made.nodes[A].coordinator.table.of_key(b"{t}").local_names
     if successor == "on a server":
         made = cache(3, "volatile-lru", on_server=second)

@@ -8,13 +8,12 @@ from tests.unit.coordinator.lone_node import lone_node
 from trio_dynomite.coordinator.limits.eviction import OOM
 from trio_dynomite.data.databases import RESTORING
 from trio_dynomite.model import Level
-from trio_dynomite.native import why_missing
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("few_slots")]
 
-LIMIT = 60_000 if why_missing() else 27_000
+LIMIT = 27_000
 """Room for about 150 keys."""
 VALUE = b"v" * 100
 QUORUM = Level.DC_QUORUM
@@ -63,35 +62,6 @@ def test_eviction_keeps_replicas_equal_and_within_maxmemory(policy: str) -> None
         assert LIMIT * 0.9 < node.coordinator.eviction.used <= LIMIT
         assert node.coordinator.eviction.evicted > 20
         assert len(live(made, name)) < 250
-
-
-@pytest.mark.thorough
-def test_a_node_without_the_core_keeps_its_share_of_the_keys() -> None:
-    made = Simulation(layout([1, 1, 1]), 1)
-    made.nodes["d1r1n1"].has_core = False
-    made.start()
-    for node in made.nodes.values():
-        node.coordinator.eviction.configure(limit=60_000, policy="allkeys-lru")
-    assert len(fill(made, 800)) == 800
-    table = made.nodes["d1r1n1"].coordinator.table
-    assert sum([table.of_key(key).is_primary for key in live(made, "d1r1n1")]) > 20
-    assert all(node.coordinator.eviction.used < 63_000 for node in made.nodes.values())
-
-
-@pytest.mark.parametrize("form", ["HSET k{} a 1 b 2 c 3", "RPUSH k{} a b c", "XADD k{} * a 1"])
-def test_collections_count_as_much_as_on_a_replica_without_the_core(form: str) -> None:
-    made = Simulation(layout([1, 1]), 1)
-    made.start()
-    first, second = made.nodes.values()
-    first.coordinator.eviction.configure(limit=1 << 20)
-    for number in range(20):
-        made.ask("d1r1n1", Level.DC_ONE, *form.format(number).encode().split())
-    second.crash()
-    second.has_core = False
-    second.start()
-    second.coordinator.eviction.configure(limit=1 << 20)
-    made.run_for(2.0)
-    assert 1 <= first.coordinator.eviction.used / second.coordinator.eviction.used < 1.7
 
 
 @pytest.mark.thorough

@@ -9,14 +9,13 @@ from tests.unit.coordinator.lone_node import Lone, lone_node
 from trio_dynomite.commands.dump import dump
 from trio_dynomite.commands.hashes import hashes
 from trio_dynomite.data.record import COUNTS
-from trio_dynomite.native import why_missing
 from trio_dynomite.storage import expiry
-from trio_dynomite.storage.memory import MemoryStore, memory_store
+from trio_dynomite.storage.memory import MemoryStore, NativeStore
 
 pytestmark = pytest.mark.slow
 
 MANY = 3 * expiry.FIELDS_A_SLICE
-ENGINES = pytest.mark.parametrize("make", [MemoryStore, memory_store, rocks_store])
+ENGINES = pytest.mark.parametrize("make", [MemoryStore, NativeStore, rocks_store])
 
 
 def ask(lone: Lone, request: str) -> Any:
@@ -131,7 +130,6 @@ def test_hash_commands_ignore_expired_fields_that_are_not_removed_yet(
 @pytest.mark.parametrize("read", ["HGETALL", "HKEYS", "DUMP"])
 @pytest.mark.parametrize("expired", [1, 4 * MANY])
 @pytest.mark.parametrize("others", [2, MANY])
-@pytest.mark.skipif(why_missing() is not None, reason="needs the native core")
 def test_a_read_of_all_fields_skips_the_expired_ones_in_slices(
     read: str, expired: int, others: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -25,10 +25,10 @@ def asked(simulation: Simulation, name: str, level: Level, *requests: list[bytes
 
 @pytest.mark.sampled
 @pytest.mark.slow
-@pytest.mark.parametrize("has_core", [True, False])
+@pytest.mark.parametrize("uses_core", [True, False])
 @pytest.mark.parametrize("level", [Level.DC_ONE, Level.DC_QUORUM])
 def test_a_long_lrange_is_sliced_on_every_node(
-    level: Level, has_core: bool, monkeypatch: pytest.MonkeyPatch
+    level: Level, uses_core: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("trio_dynomite.commands.lists.lists.LONG", 20)
     sliced: list[object] = []
@@ -36,7 +36,7 @@ def test_a_long_lrange_is_sliced_on_every_node(
     monkeypatch.setattr(LongReplies, "finish", lambda *args: (sliced.append(args), finish(*args)))
     simulation = Simulation(layout([2, 2], repair=Repair(interval=0)), seed=1)
     for node in simulation.nodes.values():
-        node.has_core = node.has_core and has_core
+        node.uses_core = node.uses_core and uses_core
     simulation.start()
     whole = [b"LRANGE", b"k", b"0", b"-1"]
     asked(simulation, "d1r1n1", level, [b"RPUSH", b"k", *ELEMENTS])

@@ -19,7 +19,6 @@ from trio_dynomite.data.entry_id import encode as encode_id
 from trio_dynomite.data.record import COUNTS, digest
 from trio_dynomite.data.stream import StreamBody
 from trio_dynomite.data.stream_groups import Group
-from trio_dynomite.native import why_missing
 from trio_dynomite.storage.drafts import Steps, decode_in_steps
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
@@ -28,11 +27,11 @@ pytestmark = pytest.mark.usefixtures("few_slots")
 LONG_LIST = encode(LIST, length_bytes(len(FEW)) + b"".join(map(string_bytes, FEW)))
 
 
-def started(*, has_core: bool = True) -> Simulation:
+def started(*, uses_core: bool = True) -> Simulation:
     settings = evolve(layout([1, 1, 1], repair=Repair(interval=0)), timeouts=Timeouts(request=0.2))
     simulation = Simulation(settings, seed=1)
     for node in simulation.nodes.values():
-        node.has_core = node.has_core and has_core
+        node.uses_core = node.uses_core and uses_core
     simulation.start()
     return simulation
 
@@ -53,9 +52,9 @@ def obstacle(monkeypatch: pytest.MonkeyPatch) -> list[bool]:
 
 @pytest.mark.sampled
 @pytest.mark.slow
-@pytest.mark.parametrize("has_core", [True, False])
-def test_long_restore_replaces_any_type_and_is_equal_on_all_replicas(has_core: bool) -> None:
-    simulation = started(has_core=has_core)
+@pytest.mark.parametrize("uses_core", [True, False])
+def test_long_restore_replaces_any_type_and_is_equal_on_all_replicas(uses_core: bool) -> None:
+    simulation = started(uses_core=uses_core)
     for kind in ("hash", "set", "zset", "list", "stream", "expiring", "hash"):
         source = memory_keyspace()
         put_loaded(source, b"k", value(kind), 0)
@@ -104,7 +103,7 @@ def test_pending_entries_are_built_in_steps_on_every_node(monkeypatch: pytest.Mo
 
     assert sent(simulation, "d1r1n1", [b"RESTORE", b"k", b"0", payload]) == [b"OK"]
 
-    assert bool(why_missing()) or max(assigned) < 600
+    assert max(assigned) < 600
     assert {payload_of(node.coordinator.keyspace, b"k") for node in simulation.nodes.values()} == {payload}
 
 

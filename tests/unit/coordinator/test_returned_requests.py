@@ -17,16 +17,16 @@ from trio_dynomite.testing.sim_cluster import SimCluster
 from trio_dynomite.testing.storms.forms import SHORT
 
 pytestmark = pytest.mark.slow
-with_and_without_core = pytest.mark.parametrize("has_core", [True, False])
+with_and_without_core = pytest.mark.parametrize("uses_core", [True, False])
 MB = 1 << 20
 SHORT_JOBS = [str(number) for number in range(150)]
 LONG_JOBS = [f"{number:04}".ljust(MB // 2, "x") for number in range(40)]
 JOBS = SHORT_JOBS + LONG_JOBS
 
 
-def with_queues(*, has_core: bool = True, primaries: str = "b1") -> tuple[SimCluster, list[str]]:
+def with_queues(*, uses_core: bool = True, primaries: str = "b1") -> tuple[SimCluster, list[str]]:
     """A cluster with a proxy, and a queue of `JOBS` at each of these primaries."""
-    cluster = SimCluster.started(SHARDED, has_core=has_core)
+    cluster = SimCluster.started(SHARDED, uses_core=uses_core)
     cluster.start_proxies("p1")
     queues = [cluster.key_of(name) for name in primaries.split()]
     for queue in queues:
@@ -54,8 +54,8 @@ def requests_in_flight(cluster: SimCluster, node: str) -> int:
 @pytest.mark.parametrize("level", ["DC_ONE", "DC_QUORUM"])
 @pytest.mark.parametrize(("node", "before"), [("p1", ()), ("p1", ("SELECT 0",)), ("a1", ())])
 @pytest.mark.usefixtures("few_slots")
-def test_pops_wait_without_a_deadline_until_their_client_reads(node, before, level, has_core) -> None:
-    cluster, (queue,) = with_queues(has_core=has_core)
+def test_pops_wait_without_a_deadline_until_their_client_reads(node, before, level, uses_core) -> None:
+    cluster, (queue,) = with_queues(uses_core=uses_core)
     client = cluster.connect(node, level)
 
     replies = pop_all(client, queue, before=before)
@@ -72,8 +72,8 @@ def test_pops_wait_without_a_deadline_until_their_client_reads(node, before, lev
 @with_and_without_core
 @pytest.mark.parametrize("level", ["DC_ONE", "DC_QUORUM"])
 @pytest.mark.usefixtures("few_slots")
-def test_replies_keep_their_order_among_those_of_other_shards(level, has_core) -> None:
-    cluster, (first, second) = with_queues(has_core=has_core, primaries="b1 c2")
+def test_replies_keep_their_order_among_those_of_other_shards(level, uses_core) -> None:
+    cluster, (first, second) = with_queues(uses_core=uses_core, primaries="b1 c2")
     near, far = cluster.key_of("a1", "n"), cluster.key_of("b1", "f")
     commands, expected = [], []
     for number, job in enumerate(JOBS, 1):
@@ -88,8 +88,8 @@ def test_replies_keep_their_order_among_those_of_other_shards(level, has_core) -
 
 @with_and_without_core
 @pytest.mark.usefixtures("few_slots")
-def test_a_slow_shard_keeps_the_replies_of_another_from_piling_up(has_core) -> None:
-    cluster, (fast,) = with_queues(has_core=has_core)
+def test_a_slow_shard_keeps_the_replies_of_another_from_piling_up(uses_core) -> None:
+    cluster, (fast,) = with_queues(uses_core=uses_core)
     cluster.ask_each("a1", [["RPUSH", fast, job] for job in LONG_JOBS])
     slow = next(name for name in SHARDED.split() if name not in cluster.replicas("a1", fast))
     commands = [["INCR", cluster.key_of(slow)], *[["LPOP", fast]] * len(JOBS + LONG_JOBS)]
@@ -106,8 +106,8 @@ def test_a_slow_shard_keeps_the_replies_of_another_from_piling_up(has_core) -> N
 @with_and_without_core
 @pytest.mark.parametrize("after_s", [0.0005, 0.002, 0.004, 0.008])
 @pytest.mark.usefixtures("few_slots")
-def test_no_job_is_lost_or_repeated_if_the_primary_dies(after_s, has_core) -> None:
-    cluster, (queue,) = with_queues(has_core=has_core)
+def test_no_job_is_lost_or_repeated_if_the_primary_dies(after_s, uses_core) -> None:
+    cluster, (queue,) = with_queues(uses_core=uses_core)
     cluster.after(after_s, lambda: cluster.kill("b1"))
 
     replies = pop_all(cluster.connect("p1"), queue)
@@ -119,8 +119,8 @@ def test_no_job_is_lost_or_repeated_if_the_primary_dies(after_s, has_core) -> No
 @with_and_without_core
 @pytest.mark.parametrize("after_s", [0, 1])
 @pytest.mark.usefixtures("few_slots")
-def test_the_writes_of_a_client_that_has_left_still_run(after_s, has_core) -> None:
-    cluster, (queue,) = with_queues(has_core=has_core)
+def test_the_writes_of_a_client_that_has_left_still_run(after_s, uses_core) -> None:
+    cluster, (queue,) = with_queues(uses_core=uses_core)
     client = cluster.connect("p1")
 
     pop_all(client, queue)
@@ -136,8 +136,8 @@ def test_the_writes_of_a_client_that_has_left_still_run(after_s, has_core) -> No
 @with_and_without_core
 @pytest.mark.parametrize("writes", [0, 1])
 @pytest.mark.usefixtures("few_slots")
-def test_the_split_reads_of_a_client_that_has_left_end(writes, has_core) -> None:
-    cluster = SimCluster.started(SHARDED, has_core=has_core)
+def test_the_split_reads_of_a_client_that_has_left_end(writes, uses_core) -> None:
+    cluster = SimCluster.started(SHARDED, uses_core=uses_core)
     cluster.start_proxies("p1")
     keys = [cluster.key_of("b1"), cluster.key_of("b2")]
     cluster.ask_each("a1", [["SET", key, LONG_JOBS[0]] for key in keys])
@@ -156,8 +156,8 @@ def test_the_split_reads_of_a_client_that_has_left_end(writes, has_core) -> None
 @pytest.mark.parametrize("push", ["RPUSH {} 1", "MULTI; RPUSH {} 1; EXEC"])
 @pytest.mark.parametrize("leaves", [False, True])
 @pytest.mark.usefixtures("few_slots")
-def test_a_postponed_push_is_skipped_behind_a_failed_write(leaves, push, has_core) -> None:
-    cluster, (queue,) = with_queues(has_core=has_core)
+def test_a_postponed_push_is_skipped_behind_a_failed_write(leaves, push, uses_core) -> None:
+    cluster, (queue,) = with_queues(uses_core=uses_core)
     client, ids = cluster.connect("p1", "DC_ONE"), f"{{{queue}}}ids"
     jobs = [["SET", f"{{{queue}}}{number}", "job"] for number in range(100)]
 

@@ -32,9 +32,9 @@ def test_limits_follow_the_memory_of_the_process(
     assert node.coordinator.keyspace.reply_max == reply_max
 
 
-@pytest.mark.parametrize("has_core", [True, False])
-def test_reads_of_several_values_are_refused_if_the_reply_would_not_fit(has_core: bool) -> None:
-    cluster, value = SimCluster.started("a1", has_core=has_core), "x" * MB
+@pytest.mark.parametrize("uses_core", [True, False])
+def test_reads_of_several_values_are_refused_if_the_reply_would_not_fit(uses_core: bool) -> None:
+    cluster, value = SimCluster.started("a1", uses_core=uses_core), "x" * MB
     cluster._node("a1").raw.coordinator.keyspace.reply_max = 18 * MB
     keys = [f"k{number}" for number in range(20)]
     for key in keys:
@@ -50,14 +50,14 @@ def test_reads_of_several_values_are_refused_if_the_reply_would_not_fit(has_core
     assert len(cluster.ask("a1", "LPOP l 20000")) == 20_000
 
 
-@pytest.mark.parametrize("has_core", [True, False])
+@pytest.mark.parametrize("uses_core", [True, False])
 @pytest.mark.parametrize(
     ("node", "database", "storage"), [("a1", 0, "memory"), ("b1", 0, "rocksdb"), ("b1", 1, "memory")]
 )
 def test_transaction_with_too_long_replies_is_refused_whole(
-    node: str, database: int, storage: str, has_core: bool
+    node: str, database: int, storage: str, uses_core: bool
 ) -> None:
-    cluster, value = SimCluster.started("a1 b1 c1", storage=storage, has_core=has_core), "x" * MB
+    cluster, value = SimCluster.started("a1 b1 c1", storage=storage, uses_core=uses_core), "x" * MB
     for name in ("a1", "b1", "c1"):
         cluster._node(name).raw.coordinator.keyspace.reply_max = 18 * MB
     client, reads = cluster.connect(node), [f"GET {{t}}{number}" for number in range(20)]
@@ -83,7 +83,7 @@ def test_transaction_with_too_long_replies_is_refused_whole(
 
 
 def _small_cluster(storage: str = "rocksdb") -> SimCluster:
-    cluster = SimCluster.started("a1 b1 c1", storage=storage, has_core=True)
+    cluster = SimCluster.started("a1 b1 c1", storage=storage, uses_core=True)
     for name in ("a1", "b1", "c1"):
         cluster._node(name).raw.coordinator.keyspace.reply_max = 18 * MB
     return cluster

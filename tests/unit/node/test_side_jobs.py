@@ -198,7 +198,7 @@ def test_a_comparison_that_fails_is_followed_by_the_next(monkeypatch, method):
 
 
 def test_expiry_goes_on_after_a_slice_has_failed(monkeypatch):
-    cluster = SimCluster.started("a1", has_core=False)
+    cluster = SimCluster.started("a1", uses_core=False)
     failed, coordinator = tolerant(cluster, "a1"), cluster._node("a1").coordinator
     fail_once(monkeypatch, type(coordinator.store), "when_here")
     cluster.wait_until(lambda: failed)

@@ -4,13 +4,13 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from trio_dynomite.native import compiled
+from trio_dynomite.native import buffers
 from trio_dynomite.protocol.replies import bulk, bulk_mapping, bulk_strings
 
 SIZES = st.sampled_from([0, 1, 9, 10, 99, 100, 999, 1000, 1023, 1024, 9999, 10_000, 100_000])
 
 
-@pytest.mark.parametrize("encode", [bulk_strings, compiled("buffers", "bulk_strings", bulk_strings)])
+@pytest.mark.parametrize("encode", [bulk_strings, buffers.bulk_strings])
 @given(sizes=st.lists(SIZES, min_size=1, max_size=8))
 def test_values_of_any_size_are_encoded_as_bulk_strings(encode: object, sizes: list[int]) -> None:
     values = [b"x" * size for size in sizes]

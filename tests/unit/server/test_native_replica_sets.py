@@ -1,13 +1,10 @@
 """The native core knows the replica sets of the ring that its node uses."""
 
-import pytest
 from attrs import evolve
 
 from tests.conformance.native_subject import NativeSubject
-from trio_dynomite.native import why_missing
 
 
-@pytest.mark.skipif(why_missing() is not None, reason="there is no native core here")
 def test_native_core_gets_the_replica_sets_of_a_new_ring_in_the_same_loop_iteration() -> None:
     subject = NativeSubject(is_native=True)
     coordinator = subject.server.coordinator

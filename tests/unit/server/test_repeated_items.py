@@ -4,10 +4,9 @@ import pytest
 
 from tests.conformance.native_subject import NativeSubject, asked, replies
 from trio_dynomite.commands.repeats import TOO_OFTEN
-from trio_dynomite.native import why_missing
 
 
-@pytest.mark.parametrize("is_native", [False] if why_missing() else [False, True])
+@pytest.mark.parametrize("is_native", [False, True])
 @pytest.mark.parametrize("verb", [b"get", b"gat 0"])
 def test_a_get_repeats_items_up_to_the_limit(verb: bytes, is_native: bool) -> None:
     subject = NativeSubject(is_native)

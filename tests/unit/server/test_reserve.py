@@ -9,7 +9,6 @@ import pytest
 
 from tests.unit.server.session_subject import Pipe, Stage
 from trio_dynomite.model import Level
-from trio_dynomite.native import why_missing
 from trio_dynomite.network.hub.trickle import PIECES
 from trio_dynomite.testing.sim_cluster import SimCluster
 
@@ -20,14 +19,13 @@ EXEC = hiredis.pack_command(("EXEC",))
 class Talk:
     """A session of a lone node, which is given bytes."""
 
-    def __init__(self, has_core: bool) -> None:
-        self.cluster = SimCluster.started("a1", has_core=has_core)
+    def __init__(self, uses_core: bool) -> None:
+        self.cluster = SimCluster.started("a1", uses_core=uses_core)
         self.node: Any = self.cluster._node("a1")
         self.pipe = Pipe()
         self.connection = self.pipe.connection = self.node.front.open_session(
             self.pipe, "10.0.0.9:1", "here:1"
         )
-        assert (self.connection.client is not None) == has_core
         self.stretched: list[bytes] = []
         self.connection.stretch = lambda: self.stretched.append(self.pipe.sent)
 
@@ -40,8 +38,6 @@ class Talk:
 
 @pytest.fixture(params=[True, False], ids=["native", "Python"])
 def talk(request: pytest.FixtureRequest, few_slots: None) -> Talk:
-    if request.param and why_missing():
-        pytest.skip(f"no native core: {why_missing()}")
     return Talk(request.param)
 
 

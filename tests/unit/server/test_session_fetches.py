@@ -10,7 +10,7 @@ pytestmark = pytest.mark.usefixtures("few_slots")
 
 def without_core(simulation: Simulation) -> None:
     for node in simulation.nodes.values():
-        node.has_core = False
+        node.uses_core = False
 
 
 def test_a_session_fetches_the_keys_of_its_reads_together() -> None:

@@ -6,14 +6,12 @@ import hiredis
 import pytest
 
 from trio_dynomite.model import Level
-from trio_dynomite.native import why_missing
 from trio_dynomite.testing.connection import Connection
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 
 pytestmark = [
     pytest.mark.usefixtures("few_slots"),
-    pytest.mark.skipif(why_missing() is not None, reason=f"no native core: {why_missing()}"),
 ]
 HOME = "d1r1n1"
 KEYS = [f"k{number}" for number in range(12)]

@@ -17,7 +17,7 @@ HERE, SLOW, ONE = "d1r1n1", "d1r2n1", Level.DC_ONE
 def cluster(request: pytest.FixtureRequest) -> Simulation:
     simulation = Simulation(layout([1, 1, 1]), 1)
     for node in simulation.nodes.values():
-        node.has_core = request.param
+        node.uses_core = request.param
     simulation.start()
     return simulation
 

@@ -7,13 +7,11 @@ from random import Random
 import pytest
 
 from trio_dynomite.data.stamp import HybridClock
-from trio_dynomite.native import why_missing
 from trio_dynomite.storage.contract import KEYS_A_STEP
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.memory import NativeStore
 
 pytestmark = [
-    pytest.mark.skipif(why_missing() is not None, reason="needs the native core"),
     pytest.mark.usefixtures("few_slots"),
 ]
 KEYS = [b"%d" % number for number in range(KEYS_A_STEP + 3000)]

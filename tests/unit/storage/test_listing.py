@@ -8,7 +8,6 @@ import pytest
 from trio_dynomite.data.databases import name_of
 from trio_dynomite.data.record import EXPIRES
 from trio_dynomite.data.stamp import TICK
-from trio_dynomite.native import why_missing
 from trio_dynomite.storage.listing import Listing
 from trio_dynomite.storage.memory import MemoryStore, NativeStore
 from trio_dynomite.storage.rocksdb.store import open_store
@@ -36,8 +35,6 @@ def fill(store: Store, seed: int = 1, first: int = 1) -> dict[int, tuple[int, in
 
 @pytest.mark.parametrize("make", [MemoryStore, NativeStore])
 def test_memory_store_counts_and_lists_the_keys_of_each_database(make: type[MemoryStore]) -> None:
-    if make is NativeStore and why_missing() is not None:
-        pytest.skip("no native core")
     store = make(redis_slot)
     store.put(redis_slot(b"k"), b"k", TICK, b"v", 0)
     assert not store.is_numbered
@@ -53,11 +50,8 @@ def test_memory_store_counts_and_lists_the_keys_of_each_database(make: type[Memo
         assert set(due) <= {0, 5000}
 
 
-@pytest.mark.parametrize("has_core", [True, False])
-def test_rocksdb_keeps_key_counts_per_database_across_writes_and_restarts(
-    tmp_path: Path, has_core: bool
-) -> None:
-    store = open_store(str(tmp_path), redis_slot, "slots", has_core=has_core)
+def test_rocksdb_keeps_key_counts_per_database_across_writes_and_restarts(tmp_path: Path) -> None:
+    store = open_store(str(tmp_path), redis_slot, "slots")
     assert not store.is_numbered
     told = fill(store)
     assert store.tally(EVERYWHERE, NOW_MS) == told
@@ -67,7 +61,7 @@ def test_rocksdb_keeps_key_counts_per_database_across_writes_and_restarts(
     fill(store, seed=2, first=2000)
     store.close()
 
-    store = open_store(str(tmp_path), redis_slot, "slots", has_core=has_core)
+    store = open_store(str(tmp_path), redis_slot, "slots")
     assert store.is_numbered
     assert not any(map(store.uncounted, EVERYWHERE))
     assert store.tally(EVERYWHERE, NOW_MS) == Listing.tally(store, EVERYWHERE, NOW_MS) != told

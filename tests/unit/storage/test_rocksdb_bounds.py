@@ -53,7 +53,7 @@ def test_only_a_sorted_set_that_is_intersected_has_its_cells_read():
 @pytest.mark.parametrize("reverse", [False, True])
 @pytest.mark.parametrize("has_pending", [False, True])
 def test_long_values_among_short_ones_end_a_chunk(tmp_path, monkeypatch, reverse, has_pending):
-    monkeypatch.setattr(disk, "_CHUNK_BYTES", 20_000)
+    monkeypatch.setattr(disk, "CHUNK_BYTES", 20_000)
     values = {b"k%04d" % at: bytes(5000 if 400 <= at < 600 and at % 2 else 1) for at in range(1000)}
     with closing(disk.Disk(open_database(str(tmp_path), Tuning()), Tuning())) as database:
         area = database.area(b"k")

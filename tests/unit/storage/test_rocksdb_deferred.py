@@ -14,7 +14,7 @@ from trio_dynomite.storage.rocksdb.disk import Disk, Range
 from trio_dynomite.storage.rocksdb.keeping import Keeping
 from trio_dynomite.storage.rocksdb.opening import Tuning, open_database
 from trio_dynomite.storage.rocksdb.pinned import Pinned
-from trio_dynomite.storage.rocksdb.store import ORIGIN, open_store
+from trio_dynomite.storage.rocksdb.store import open_store
 from trio_dynomite.topology.partitioner import redis_slot
 
 PREFIXES = [b"B12345678c", b"B12345678s"]
@@ -150,15 +150,15 @@ def test_pages_are_read_after_a_crash_and_in_a_backup(filled, tmp_path):
         assert (store.slot_digests([SLOT]), faults(store)) == (digests, [])
 
 
-def test_the_last_release_refuses_the_data_only_while_it_has_pages(filled, tmp_path):
+def test_closing_settles_all_pages(filled, tmp_path):
     filled.commit()
-    assert filled.disk.database.get(ORIGIN) == b"5 slots/{}"
+    assert filled.disk.deferred.used
 
     filled.close()
 
     with closing(open_database(str(tmp_path), Tuning()).database) as database:
         pages = [key for key, _ in database.items() if key[:1] == b"W"]
-        assert (database.get(ORIGIN), pages) == (b"4 slots/{}", [])
+        assert not pages
 
 
 def test_a_flush_deletes_the_pages_too(tmp_path):

@@ -12,7 +12,6 @@ from hypothesis import strategies as st
 from tests.engines import folder
 from tests.rocks import COUNTERS, act, counted, faults, keyspace, known, opened
 from trio_dynomite.data.stamp import TICK
-from trio_dynomite.native import why_missing
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.rocksdb import journal
 from trio_dynomite.storage.rocksdb.journal import JOURNAL
@@ -66,20 +65,31 @@ def test_slot_summaries_match_the_records_after_a_crash(seed: int) -> None:
             store.close()
 
 
-@pytest.mark.skipif(why_missing() is not None, reason=f"no native core: {why_missing()}")
 def test_core_encodes_the_entries_that_python_does(path: str) -> None:
     store, rng = opened(path), Random(1)
     ours = store._journal
-    assert ours.summaries != ours._summaries
     for _ in range(300):
         slots = rng.sample([0, 1, 255, 256, 9000, SLOTS - 1], rng.randint(0, 6))
         for slot in slots:
             store.sums[slot], store.dead[slot] = rng.getrandbits(192), rng.getrandbits(32)
             ours.counted[slot].size, ours.counted[slot].volatile = rng.getrandbits(32), rng.getrandbits(32)
-            rng.choice([ours.short_sums, store.with_dead_cells, set()]).symmetric_difference_update([slot])
+            rng.choice([store.with_dead_cells, set()]).symmetric_difference_update([slot])
         newests = [rng.getrandbits(96) for _ in range(rng.choice([1, len(slots)]))]
         asked = rng.getrandbits(64), slots, newests, slots[: rng.randint(0, 6)]
-        assert ours.summaries(*asked) == ours._summaries(*asked)
+        generation, *_, recounted = asked
+        rows = [
+            (
+                ours.counted[slot].size,
+                store.dead[slot],
+                ours.counted[slot].volatile,
+                slot in store.with_dead_cells,
+            )
+            for slot in recounted
+        ]
+        sums = columns_of([store.sums[slot] for slot in slots])
+        assert ours.summaries(*asked) == packed(
+            generation, slots, sums, newests, recounted, zip(*rows, strict=True)
+        )
     with pytest.raises((IndexError, ValueError)):
         ours.summaries(1, [SLOTS], [1], [])
     store.close()

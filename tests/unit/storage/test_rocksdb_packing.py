@@ -1,4 +1,4 @@
-"""Small collections are one value on disk: the same bytes with and without the core, and changes of form."""
+"""Small collections are one value on disk: the bytes that releases have stored, and changes of form."""
 
 from collections.abc import Callable, Iterator
 from functools import partial
@@ -10,6 +10,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from tests import packed_cells
 from tests.engines import folder
 from tests.integration.released_data import unpack
 from tests.rocks import counted, faults, keyspace, opened
@@ -17,12 +18,11 @@ from trio_dynomite.data.cells import PythonCells
 from trio_dynomite.data.digests import SUM_MASK
 from trio_dynomite.data.record import COUNTS, Record, digest, with_body
 from trio_dynomite.data.sequence import ListBody
-from trio_dynomite.native import why_missing
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.native_bodies import NativeBodies
 from trio_dynomite.storage.rocksdb.containers import BODIES, bodies_of
 from trio_dynomite.storage.rocksdb.opening import Tuning
-from trio_dynomite.storage.rocksdb.packing import NativePacking, Packing
+from trio_dynomite.storage.rocksdb.packing import Packing
 from trio_dynomite.storage.rocksdb.store import RocksStore, open_store
 from trio_dynomite.storage.tombstones import drop_until, raise_horizon
 from trio_dynomite.storage.undo import Undo
@@ -31,7 +31,6 @@ from trio_dynomite.topology.partitioner import redis_slot
 
 pytestmark = pytest.mark.slow
 
-PACKINGS = [Packing()] if why_missing() else [Packing(), NativePacking(NativeBodies())]
 KINDS = ("hash", "set", "zset", "list")
 USUAL = Tuning()
 
@@ -61,14 +60,22 @@ def described(record: Record) -> Any:
 
 
 @given(records())
-def test_native_and_python_packing_read_each_others_records(record: Record) -> None:
-    for writer in PACKINGS:
-        data = writer.encode(writer.adopted(record))
-        for reader in PACKINGS:
-            read = reader.decode(data)
-            assert described(read) == described(record)
-            if record[1] == "zset":
-                assert list(read[COUNTS].scores()) == list(record[COUNTS].scores())
+def test_packed_records_have_the_stored_format(record: Record) -> None:
+    packing, body = Packing(NativeBodies()), record[COUNTS]
+    data = packing.encode(packing.adopted(record))
+    body_at = 34 if record[2] or record[3] else 14
+    if body.kind == "list":
+        assert data[body_at:] == packed_cells.encode_items(body.items)
+        others = []
+    else:
+        others = [
+            (*record[:COUNTS], packed_cells.decode_cells(KINDS.index(body.kind), data[body_at:])),
+            packing.decode(data[:body_at] + packed_cells.encode_cells(body)),
+        ]
+    for read in [packing.decode(data), *others]:
+        assert described(read) == described(record)
+        if record[1] == "zset":
+            assert list(read[COUNTS].scores()) == list(body.scores())
 
 
 @pytest.fixture
@@ -123,7 +130,7 @@ def test_collections_of_the_released_version_are_packed_when_they_are_written(pa
         store.commit()
         assert (len(store.get(slot, key)[COUNTS]), any(entries())) == (3, False)
     assert not faults(store)
-    assert store.disk.area(b"M").get(b"M") == b"4 slots/{}", "released versions take only formats up to 3"
+    assert store.disk.area(b"M").get(b"M") == b"6 slots/{}"
     store.close()
 
 

@@ -14,9 +14,9 @@ CACHE = 200_000
 FIELDS = [b"%d" % number for number in range(30)]
 
 
-@pytest.fixture(params=[True, False], ids=["core", "python"])
-def store(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[RocksStore]:
-    store = open_store(str(tmp_path), redis_slot, "slots", cache_bytes=CACHE, has_core=request.param)
+@pytest.fixture
+def store(tmp_path: Path) -> Iterator[RocksStore]:
+    store = open_store(str(tmp_path), redis_slot, "slots", cache_bytes=CACHE)
     keyspace(store).hash_at(b"h").put([(field, b"v" * 100) for field in FIELDS])
     store.commit()
     yield store

@@ -1,8 +1,5 @@
 """RocksDB stores only the segments of a long string that change."""
 
-import os
-import subprocess
-import sys
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
@@ -11,7 +8,6 @@ from random import Random
 import pytest
 
 from tests.engines import litter
-from tests.released import FOURTH, code_of
 from tests.rocks import keyspace
 from tests.unit.storage.test_rocksdb_full_disk import Full
 from trio_dynomite.data.long_string import SEGMENT
@@ -20,7 +16,7 @@ from trio_dynomite.errors import UnreadableError
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.rocksdb.backups import open_backup
 from trio_dynomite.storage.rocksdb.containers import BODIES
-from trio_dynomite.storage.rocksdb.store import ORIGIN, RocksStore, open_store
+from trio_dynomite.storage.rocksdb.store import RocksStore, open_store
 from trio_dynomite.topology.partitioner import redis_slot
 
 SLOT, PARTITIONER = redis_slot(b"k"), "slots/{}"
@@ -28,14 +24,14 @@ VALUE = Random(1).randbytes(1100 * SEGMENT + 7)
 """Larger than the cache, and with so many segments that they are deleted as a range."""
 
 
-def opened(path: Path, *, has_core: bool = True) -> RocksStore:
-    return open_store(str(path), redis_slot, PARTITIONER, cache_bytes=1 << 20, has_core=has_core)
+def opened(path: Path) -> RocksStore:
+    return open_store(str(path), redis_slot, PARTITIONER, cache_bytes=1 << 20)
 
 
-@pytest.fixture(params=[True, False], ids=["core", "Python"])
-def ks(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[StoreKeyspace]:
+@pytest.fixture
+def ks(tmp_path: Path) -> Iterator[StoreKeyspace]:
     """`k` has `VALUE`, in segments."""
-    ks = keyspace(opened(tmp_path, has_core=request.param))
+    ks = keyspace(opened(tmp_path))
     ks.put(b"k", VALUE[:-1])
     ks.patch(b"k", b"append", VALUE[-1:])
     ks.store.commit()
@@ -118,37 +114,3 @@ def test_a_version_that_was_kept_too_long_is_never_mixed_with_a_later_one(
     ks.store.commit()
     with pytest.raises(UnreadableError):
         second[part]
-
-
-def test_the_format_changes_with_the_first_segments_and_stays(tmp_path: Path) -> None:
-    with closing(opened(tmp_path)) as store:
-        ks = keyspace(store)
-        ks.put(b"k", VALUE)
-        store.commit()
-        assert store.disk.database.get(ORIGIN) == b"4 slots/{}"
-        ks.patch(b"k", b"append", b"x")
-        store.commit()
-        assert store.disk.database.get(ORIGIN) == b"6 slots/{}"
-
-    with closing(opened(tmp_path)) as store:
-        keyspace(store).set_at(b"paged").add([b"%d" % number for number in range(3000)])
-        for _ in range(100):
-            store.commit()
-            assert store.disk.database.get(ORIGIN) == b"6 slots/{}"
-        assert not store.disk.deferred.used
-
-
-@pytest.mark.slow
-def test_the_last_release_refuses_segments(tmp_path: Path) -> None:
-    with closing(opened(tmp_path)) as store:
-        ks = keyspace(store)
-        ks.put(b"k", VALUE)
-        ks.patch(b"k", b"append", b"x")
-    program = f"import {open_store.__module__} as it; it.open_store({str(tmp_path)!r}, len, {PARTITIONER!r})"
-    variables = {**os.environ, "PYTHONPATH": str(code_of(FOURTH)), "PYTHONSAFEPATH": "1"}
-
-    ended = subprocess.run(
-        [sys.executable, "-c", program], env=variables, capture_output=True, text=True, check=False
-    )
-
-    assert "holds data of format and partitioner '6 slots/{}'" in ended.stderr

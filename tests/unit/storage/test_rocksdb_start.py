@@ -20,7 +20,6 @@ from trio_dynomite.storage.rocksdb.opening import Tuning, open_database
 from trio_dynomite.storage.rocksdb.records import NUMBERS
 from trio_dynomite.storage.rocksdb.store import open_store
 from trio_dynomite.storage.rocksdb.summaries import ROW, SUMMARIES, unpacked
-from trio_dynomite.storage.verify import complete_sums
 
 pytestmark = pytest.mark.slow
 
@@ -125,7 +124,6 @@ def test_data_of_an_older_format_is_upgraded_once(made_old: Callable[[str], None
         made_old(path)
         for _ in range(2):
             store = opened(path)
-            complete_sums(store, 1000)
             assert known(store) == before
             assert not faults(store)
             ks = keyspace(store)
@@ -195,29 +193,23 @@ def made_third(path: str) -> None:
     disk.close()
 
 
-def test_truncated_slot_digests_of_an_old_format_are_completed_across_restarts(path: str) -> None:
+@pytest.mark.parametrize("is_killed", [False, True])
+def test_short_sums_of_an_old_format_are_recomputed_once_when_it_opens(path: str, is_killed: bool) -> None:
     store, slots = open_store(path, slot_of, "of a test"), list(range(SLOTS_USED))
     for number in range(1000):
         store.put(number % SLOTS_USED, b"%d" % number, (T0 + number << 48) + 1, b"v", 0)
-    truncated = store.slot_digests(slots, is_mixed=False)
+    digests = store.slot_digests(slots)
     store.close()
     made_third(path)
 
+    if is_killed:
+        open_store(path, slot_of, "of a test").disk.close()  # before its first commit
+    store = open_store(path, slot_of, "of a test")
+    assert store.slot_digests(slots) == digests
+    store.close()
+
     store = open_store(path, slot_of, "of a test")
     assert counted(store) <= SLOTS_USED + 20
-    assert (store.short_sums, store.slot_digests(slots, is_mixed=False)) == (set(slots), truncated)
-    for step in range(1, 11):
-        complete_sums(store, 150)
-        for slot in slots[step % 2 :: 2]:
-            store.put(slot, b"%d" % slot, (T0 + step * 2**16 << 48) + 1, b"new", 0)
-        store.commit()
-        left = set(store.short_sums)
-        assert len(left) == SLOTS_USED - 5 * step
-        if step % 2:
-            store.close()
-        else:
-            store.disk.close()  # as at a crash: the journal has the changes
-        store = open_store(path, slot_of, "of a test")
-        assert store.short_sums == left
+    assert store.slot_digests(slots) == digests
     assert not faults(store)
     store.close()

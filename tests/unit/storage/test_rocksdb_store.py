@@ -107,9 +107,8 @@ def test_record_of_a_cross_shard_transaction_is_readable_but_not_stored(store: R
     assert not litter(store)
 
 
-@pytest.mark.parametrize("has_core", [False, True])
-def test_collection_evicted_from_the_cache_stays_current_while_referenced(path: str, has_core: bool) -> None:
-    store = open_store(path, redis_slot, "slots", cache_bytes=3000, has_core=has_core)
+def test_collection_evicted_from_the_cache_stays_current_while_referenced(path: str) -> None:
+    store = open_store(path, redis_slot, "slots", cache_bytes=3000)
     ks = keyspace(store)
     ks.hash_at(b"k").put([(b"f", b"1")])
     held = ks.hash_at(b"k")
@@ -126,9 +125,8 @@ def test_collection_evicted_from_the_cache_stays_current_while_referenced(path: 
     store.close()
 
 
-@pytest.mark.parametrize("has_core", [False, True])
-def test_cache_counts_the_size_of_each_record_once(path: str, has_core: bool) -> None:
-    store = open_store(path, redis_slot, "slots", has_core=has_core)
+def test_cache_counts_the_size_of_each_record_once(path: str) -> None:
+    store = open_store(path, redis_slot, "slots")
     ks, cache = keyspace(store), store._book.cache
     for _ in range(3):
         ks.put(b"s", b"v" * 1000)
@@ -149,9 +147,8 @@ def test_cache_counts_the_size_of_each_record_once(path: str, has_core: bool) ->
 
 @pytest.mark.sampled
 @pytest.mark.slow
-@pytest.mark.parametrize("has_core", [False, True])
-def test_memory_does_not_grow_with_the_keys(path: str, has_core: bool) -> None:
-    store = open_store(path, redis_slot, "slots", cache_bytes=50_000, has_core=has_core)
+def test_memory_does_not_grow_with_the_keys(path: str) -> None:
+    store = open_store(path, redis_slot, "slots", cache_bytes=50_000)
     ks = keyspace(store)
     for number in range(2000):
         ks.put(b"%d" % number, b"v" * 100, ks.now_ms + 1000 if number % 2 else 0)

@@ -5,19 +5,17 @@ from contextlib import suppress
 from math import inf
 
 import msgspec
-import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from tests.stored_cells import InPython, sign_of
 from trio_dynomite.data.cells import HASH, SORTED_SET, score_of
 from trio_dynomite.data.digests import SUM_MASK
 from trio_dynomite.data.record import VALUE
-from trio_dynomite.native import compiled, why_missing
+from trio_dynomite.native import stored
+from trio_dynomite.native.cells import NativeCells
 from trio_dynomite.storage.codec import encode_record, sortable
-from trio_dynomite.storage.rocksdb import stored
-from trio_dynomite.storage.rocksdb.stored import InPython, sign_of
 
-pytestmark = pytest.mark.skipif(why_missing() is not None, reason="needs the native core")
 CELLS, SCORES = b"B12345678c", b"B12345678s"
 stamps = st.integers(1, (1 << 96) - 1)
 counts = st.none() | st.tuples(st.tuples(stamps, st.integers(1, 9), st.integers(-99, 99)))
@@ -39,7 +37,7 @@ def bodies(draw):
 @given(bodies(), stamps)
 def test_both_find_the_same_pairs_cells_and_tombstones(body, stamp):
     kind, cells = body
-    native = compiled("cells", "NativeCells", None)(kind)
+    native = NativeCells(kind)
     for element, cell in cells.items():
         native.put(element, cell)
     keys, values = InPython.cell_keys(CELLS, cells), [*map(encode_record, cells.values())]

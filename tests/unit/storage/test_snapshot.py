@@ -15,7 +15,7 @@ from trio_dynomite.errors import SnapshotError
 from trio_dynomite.node.coordinator_factory import in_memory
 from trio_dynomite.storage import snapshot
 from trio_dynomite.storage.keyspace import StoreKeyspace
-from trio_dynomite.storage.memory import MemoryStore, memory_store
+from trio_dynomite.storage.memory import MemoryStore, NativeStore
 from trio_dynomite.storage.snapshot import MARK, _frame, load, pieces
 from trio_dynomite.storage.store import Store
 from trio_dynomite.storage.tombstones import raise_horizon
@@ -46,7 +46,7 @@ def test_snapshot_restores_every_type_after_random_writes() -> None:
     for _ in range(25):
         storm.simulation.run_for(0.4)
         store = node.coordinator.keyspace.store
-        again = memory_store(store.slot_of)
+        again = NativeStore(store.slot_of)
         facts = load(io.BytesIO(saved(store)).read, again, PARTITIONER.fingerprint)
         assert facts["node"] == "n1"
         assert known(again) == known(store)
@@ -73,7 +73,7 @@ def test_snapshot_is_consistent_although_random_writes_continue() -> None:
         made.append(piece)
         if store.watched.unsaved is not None and len(made) < 30:
             storm.simulation.run_for(0.05)
-    again = memory_store(store.slot_of)
+    again = NativeStore(store.slot_of)
     load(io.BytesIO(b"".join(made)).read, again, PARTITIONER.fingerprint)
     assert again.slot_digests([*range(16384)]) == store.slot_digests([*range(16384)])
 
@@ -170,7 +170,7 @@ def test_a_snapshot_includes_flushes_and_functions_from_while_it_is_written() ->
 
 
 @pytest.mark.sampled
-@pytest.mark.parametrize("make", [MemoryStore, memory_store])
+@pytest.mark.parametrize("make", [MemoryStore, NativeStore])
 def test_snapshot_ends_although_writes_are_faster(make: Any) -> None:
     store, numbers = make(lambda key: 5), cycle(range(3000))
     run = commands_on(store)
@@ -219,7 +219,7 @@ LARGE = {
 
 
 @pytest.mark.sampled
-@pytest.mark.parametrize("make", [MemoryStore, memory_store])
+@pytest.mark.parametrize("make", [MemoryStore, NativeStore])
 @pytest.mark.parametrize("case", LARGE)
 def test_a_large_collection_is_written_in_steps_while_it_changes(case: str, make: Any) -> None:
     store, (fill, change) = make(PARTITIONER.slot), LARGE[case]
@@ -236,7 +236,7 @@ def test_a_large_collection_is_written_in_steps_while_it_changes(case: str, make
 
 @pytest.mark.parametrize("entries_left", [0, 3000])
 def test_pending_entries_are_written_in_steps(entries_left: int) -> None:
-    store = memory_store(PARTITIONER.slot)
+    store = NativeStore(PARTITIONER.slot)
     run = commands_on(store)
     for number in range(1, 3001):
         run(f"XADD k 1-{number} f v")
@@ -255,7 +255,7 @@ def test_pending_entries_are_written_in_steps(entries_left: int) -> None:
 def test_a_collection_may_be_longer_than_a_frame(elements: int, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(snapshot, "_RECORD_MAX", 5000)
     monkeypatch.setattr(snapshot, "_PAGE_BYTES", 1000)
-    store = memory_store(lambda key: 5)
+    store = NativeStore(lambda key: 5)
     run = commands_on(store)
     run("MSET a 1 z 2")
     for number in range(elements):

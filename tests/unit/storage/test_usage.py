@@ -2,7 +2,6 @@
 
 import gc
 from random import Random
-from sys import getsizeof
 
 import pytest
 from hypothesis import given, settings
@@ -13,13 +12,14 @@ from trio_dynomite.data.effect import record_effect
 from trio_dynomite.data.record import COUNTS, EXPIRES, VALUE, Record
 from trio_dynomite.data.stamp import HybridClock, horizon_at, milliseconds
 from trio_dynomite.errors import CommandError
+from trio_dynomite.native.usage import Usage
 from trio_dynomite.storage.expiry import expire_key
 from trio_dynomite.storage.keyspace import StoreKeyspace
-from trio_dynomite.storage.memory import MemoryStore, memory_store
-from trio_dynomite.storage.sizes import size_of, weight, weight_without_core
+from trio_dynomite.storage.memory import NativeStore
+from trio_dynomite.storage.sizes import size_of, weight
 from trio_dynomite.storage.tombstones import has_garbage, purge, raise_horizon
 from trio_dynomite.storage.undo import Undo
-from trio_dynomite.storage.usage import NEW, Usage
+from trio_dynomite.storage.usage import NEW
 from trio_dynomite.testing.storms.soundness import unsound
 from trio_dynomite.topology.partitioner import make
 
@@ -29,10 +29,10 @@ START_MS = 1_700_000_000_000
 SLOT_OF = make("slots", "{}").slot
 
 
-def keyspace(node: int = 1, *, has_core: bool = False) -> StoreKeyspace:
+def keyspace(node: int = 1) -> StoreKeyspace:
     clock = HybridClock(node)
     clock.advance(START_MS)
-    store = memory_store(SLOT_OF) if has_core else MemoryStore(SLOT_OF)
+    store = NativeStore(SLOT_OF)
     return StoreKeyspace(store, clock, origin=clock.next(), rng=Random(1))
 
 
@@ -60,8 +60,8 @@ def counted(ks: StoreKeyspace) -> tuple[int, int, set[bytes]]:
     return usage.used, usage.garbage, offered
 
 
-def recounted(ks: StoreKeyspace, *, has_core: bool, only_volatile: bool) -> tuple[int, int, set[bytes]]:
-    fresh, candidates = keyspace(has_core=has_core), set()
+def recounted(ks: StoreKeyspace, *, only_volatile: bool) -> tuple[int, int, set[bytes]]:
+    fresh, candidates = keyspace(), set()
     usage = limit(fresh, "noeviction")
     for slot, records in enumerate(ks.store.records):
         for key, record in records.items():
@@ -147,13 +147,13 @@ def step(nodes: tuple[StoreKeyspace, StoreKeyspace], what: str, at: int, request
 def test_the_running_memory_usage_equals_a_recount(
     steps: list[tuple[str, int, str, int]], only_volatile: bool
 ) -> None:
-    nodes = (keyspace(1), keyspace(2, has_core=True))
+    nodes = (keyspace(1), keyspace(2))
     for ks in nodes:
         limit(ks, "volatile-lfu" if only_volatile else "allkeys-lru")
     for what, at, request, number in steps:
         step(nodes, what, at, request, number)
-    for ks, has_core in zip(nodes, (False, True), strict=True):
-        assert counted(ks) == recounted(ks, has_core=has_core, only_volatile=only_volatile)
+    for ks in nodes:
+        assert counted(ks) == recounted(ks, only_volatile=only_volatile)
         assert not list(unsound(ks.store))
 
 
@@ -178,11 +178,7 @@ def test_estimated_key_size_is_close_to_memory_usage(requests: list[str]) -> Non
     assert weight(b"key", record) == pytest.approx(size_of(b"key", record, 0), rel=0.35)
 
 
-BOTH = pytest.mark.parametrize("has_core", [False, True], ids=["python", "core"])
-
-
 @pytest.mark.slow
-@BOTH
 @pytest.mark.parametrize("place", [0, 50], ids=["first", "later"])
 @pytest.mark.parametrize(
     ("add", "remove"),
@@ -199,10 +195,8 @@ BOTH = pytest.mark.parametrize("has_core", [False, True], ids=["python", "core"]
         ("XGROUP CREATECONSUMER a group {n}{value}", "XGROUP DELCONSUMER a group {n}{value}"),
     ],
 )
-def test_memory_estimate_counts_one_long_element_once(
-    has_core: bool, place: int, add: str, remove: str
-) -> None:
-    ks, replica, long = keyspace(has_core=has_core), keyspace(2, has_core=has_core), "v" * 1_000_000
+def test_memory_estimate_counts_one_long_element_once(place: int, add: str, remove: str) -> None:
+    ks, replica, long = keyspace(), keyspace(2), "v" * 1_000_000
     usages = limit(ks, "allkeys-lru"), limit(replica, "allkeys-lru")
     if add.startswith("XGROUP"):
         run(ks, "XGROUP CREATE a group 0 MKSTREAM")
@@ -214,10 +208,9 @@ def test_memory_estimate_counts_one_long_element_once(
     assert 0 < usages[0].used < 100_000
 
 
-@BOTH
 @pytest.mark.parametrize("lazy", [0, 199], ids=["first", "last"])
-def test_memory_estimate_counts_the_pending_entries_of_one_group_once(has_core: bool, lazy: int) -> None:
-    ks, replica = keyspace(has_core=has_core), keyspace(2, has_core=has_core)
+def test_memory_estimate_counts_the_pending_entries_of_one_group_once(lazy: int) -> None:
+    ks, replica = keyspace(), keyspace(2)
     usage, at_replica = limit(ks, "allkeys-lru"), limit(replica, "allkeys-lru")
     for n in range(200):
         run(ks, f"XADD a 1-{n} field value")
@@ -238,20 +231,6 @@ def test_memory_estimate_counts_the_pending_entries_of_one_group_once(has_core: 
     assert usage.used == at_replica.used
     run(ks, f"XGROUP DELCONSUMER a g{lazy:03} c")
     assert usage.used == before
-
-
-@BOTH
-def test_memory_estimate_without_the_native_core_counts_each_stream_field(has_core: bool) -> None:
-    ks = keyspace(has_core=has_core)
-
-    def size() -> int:
-        return weight_without_core(b"a", ks.store.get(SLOT_OF(b"a"), b"a"))
-
-    for n in range(1, 21):
-        run(ks, f"XADD a 1-{n} " + "field 17 " * (1000 if n == 10 else 1))
-    assert 2000 * getsizeof(b"17") < size() < 120_000
-    run(ks, "XDEL a 1-10")
-    assert size() < 10_000
 
 
 @pytest.mark.parametrize(
@@ -285,18 +264,16 @@ def _dictionaries_size(thing: object) -> int:
     return sum(map(_dictionaries_size, gc.get_referents(thing))) if is_ours else 0
 
 
-@BOTH
-def test_flushed_key_leaves_the_expiry_index(has_core: bool) -> None:
-    ks = keyspace(has_core=has_core)
+def test_flushed_key_leaves_the_expiry_index() -> None:
+    ks = keyspace()
     run(ks, "SET a value EX 86400")
     assert len(ks.store.expiry_index) == 1
     ks.flush(0, 16383)
     assert len(ks.store.expiry_index) == 0
 
 
-@BOTH
-def test_memory_estimate_of_element_tombstones_includes_their_names(has_core: bool) -> None:
-    ks, replica = keyspace(has_core=has_core), keyspace(2, has_core=has_core)
+def test_memory_estimate_of_element_tombstones_includes_their_names() -> None:
+    ks, replica = keyspace(), keyspace(2)
     usages = limit(ks, "allkeys-lru"), limit(replica, "allkeys-lru")
     run(ks, "ZADD a 0 kept")
     for number in range(20):
@@ -311,7 +288,7 @@ def test_memory_estimate_of_element_tombstones_includes_their_names(has_core: bo
 
 
 def test_young_tombstones_of_a_large_set_are_left_for_a_later_round() -> None:
-    ks, slot = keyspace(has_core=True), SLOT_OF(b"a")
+    ks, slot = keyspace(), SLOT_OF(b"a")
     run(ks, "SADD a " + " ".join(map(str, range(1100))))
     run(ks, "SREM a 7")
     for horizon_ms, gone in (START_MS - 1, 0), (START_MS + 1, 1):
@@ -321,9 +298,8 @@ def test_young_tombstones_of_a_large_set_are_left_for_a_later_round() -> None:
     assert not has_garbage(ks.store, slot)
 
 
-@BOTH
-def test_pending_entries_count_after_their_stream_is_trimmed(has_core: bool) -> None:
-    ks = keyspace(has_core=has_core)
+def test_pending_entries_count_after_their_stream_is_trimmed() -> None:
+    ks = keyspace()
     usage = limit(ks, "allkeys-lru")
     run(ks, "XGROUP CREATE a group 0 MKSTREAM")
     for _ in range(200):
@@ -334,9 +310,8 @@ def test_pending_entries_count_after_their_stream_is_trimmed(has_core: bool) -> 
     assert usage.used < 2000
 
 
-@BOTH
-def test_read_or_increment_resets_the_idle_time_of_a_key(has_core: bool) -> None:
-    ks = keyspace(has_core=has_core)
+def test_read_or_increment_resets_the_idle_time_of_a_key() -> None:
+    ks = keyspace()
     limit(ks, "allkeys-lru")
     for request in ("SET key 1", "RPUSH list 1", "SET counter 1", "SET idle 1"):
         run(ks, request)
@@ -348,9 +323,8 @@ def test_read_or_increment_resets_the_idle_time_of_a_key(has_core: bool) -> None
     assert [ks.idle_s(key) for key in (b"key", b"list", b"counter", b"idle")] == [1, 1, 1, 10]
 
 
-@BOTH
-def test_the_lfu_counter_grows_ever_more_slowly(has_core: bool) -> None:
-    ks = keyspace(has_core=has_core)
+def test_the_lfu_counter_grows_ever_more_slowly() -> None:
+    ks = keyspace()
     limit(ks, "allkeys-lfu")
     run(ks, "SET key 1")
     for reads, least, most in ((100, 8, 13), (900, 15, 24)):  # Redis's table has 10 and 18
@@ -359,9 +333,8 @@ def test_the_lfu_counter_grows_ever_more_slowly(has_core: bool) -> None:
         assert least <= (ks.frequency(b"key") or 0) <= most
 
 
-@BOTH
-def test_the_lfu_counter_decays_with_time(has_core: bool) -> None:
-    ks = keyspace(has_core=has_core)
+def test_the_lfu_counter_decays_with_time() -> None:
+    ks = keyspace()
     usage = limit(ks, "allkeys-lfu")
     usage.log_factor = 0
     for _ in range(21):
@@ -372,9 +345,8 @@ def test_the_lfu_counter_decays_with_time(has_core: bool) -> None:
         assert ks.frequency(b"hot") == NEW + left
 
 
-@BOTH
-def test_keys_expire_in_order_whatever_was_deleted_or_moved(has_core: bool) -> None:
-    ks, rng, due = keyspace(has_core=has_core), Random(2), dict[bytes, int]()
+def test_keys_expire_in_order_whatever_was_deleted_or_moved() -> None:
+    ks, rng, due = keyspace(), Random(2), dict[bytes, int]()
     for _ in range(6000):
         key = b"%d" % rng.randrange(3000)
         if rng.random() < 0.3:

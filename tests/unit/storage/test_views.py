@@ -14,7 +14,7 @@ from trio_dynomite.data.stamp import HybridClock
 from trio_dynomite.errors import CommandError
 from trio_dynomite.storage.expiry import expire
 from trio_dynomite.storage.keyspace import StoreKeyspace
-from trio_dynomite.storage.memory import MemoryStore, memory_store
+from trio_dynomite.storage.memory import MemoryStore, NativeStore
 from trio_dynomite.storage.native_keyspace import keyspace_class
 from trio_dynomite.topology.partitioner import redis_slot
 
@@ -220,7 +220,7 @@ def test_active_expiry_publishes_expired_hexpired_and_del_events(ks: StoreKeyspa
     assert told[2:] == [("hexpired", b"h"), ("del", b"h")]
 
 
-@pytest.mark.parametrize("make", [MemoryStore, memory_store])
+@pytest.mark.parametrize("make", [MemoryStore, NativeStore])
 def test_sintercard_and_zintercard_with_a_limit_do_not_copy_all_members(make: MakeStore) -> None:
     store, clock = make(redis_slot), HybridClock(1)
     clock.advance(NOW)

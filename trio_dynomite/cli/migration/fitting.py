@@ -19,7 +19,6 @@ from trio_dynomite.cli.migration.weighing import Weigher
 from trio_dynomite.commands.dump.values import STRING
 from trio_dynomite.commands.refusals import STRINGS_ONLY
 from trio_dynomite.model import ENGINES
-from trio_dynomite.native import why_missing
 from trio_dynomite.storage.usage import NO_EVICTION, SLACK
 from trio_dynomite.wording import quoted_text
 
@@ -53,22 +52,19 @@ class _Measure(Enum):
     """How the memory of a node is counted."""
 
     NATIVE_STORE = auto()
-    PYTHON_STORE = auto()
     LOWER_BOUND = auto()
-    """None of our stores has a limit there, or we lack its core."""
+    """None of our stores has a limit there."""
 
     def weigher(self) -> Callable[[Entry], int]:
         if self is _Measure.LOWER_BOUND:
             return _least_bytes
-        return Weigher(is_native=self is _Measure.NATIVE_STORE).weigh
+        return Weigher().weigh
 
 
 def _measure_of(node: Facts) -> _Measure:
     if node.get("storage_engine", "memory") != "memory" or not int(node.get("maxmemory", 0)):
         return _Measure.LOWER_BOUND
-    if node.get("trio_dynomite_core", "native") != "native":
-        return _Measure.PYTHON_STORE
-    return _Measure.LOWER_BOUND if why_missing() else _Measure.NATIVE_STORE
+    return _Measure.NATIVE_STORE
 
 
 @define(eq=False)

@@ -6,16 +6,16 @@ from trio_dynomite.cli.migration.entries import Entry
 from trio_dynomite.commands.dump.dump import decode_stored, put_loaded
 from trio_dynomite.data.stamp import HybridClock
 from trio_dynomite.storage.keyspace import StoreKeyspace
-from trio_dynomite.storage.memory import MemoryStore, NativeStore
+from trio_dynomite.storage.memory import NativeStore
 
 
 class Weigher:
     """Holds one key at a time. Its clock stands before all expiry times."""
 
-    def __init__(self, *, is_native: bool) -> None:
+    def __init__(self) -> None:
         clock, rng = HybridClock(1), Random(0)
         clock.advance(1)
-        self._store = store = (NativeStore if is_native else MemoryStore)(lambda name: 0)
+        self._store = store = NativeStore(lambda name: 0)
         store.usage = self._usage = store.new_usage(clock, rng)
         self._keyspace = StoreKeyspace(store, clock, clock.next(), effects=None, rng=rng)
 

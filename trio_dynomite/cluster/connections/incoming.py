@@ -14,7 +14,6 @@ from trio_dynomite.cluster.connections.tunnels import Tunnels
 from trio_dynomite.cluster.links.acceptor import Acceptor
 from trio_dynomite.cluster.links.frame_queue import FrameQueue, Handlers
 from trio_dynomite.cluster.links.long_frames import reader_in_steps
-from trio_dynomite.cluster.links.packed import entries_reader
 from trio_dynomite.cluster.links.strangers import Strangers
 from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.cluster.liveness.rhythm import Rhythm
@@ -27,6 +26,7 @@ from trio_dynomite.cluster.roster import Roster
 from trio_dynomite.config.security import NONE
 from trio_dynomite.errors import ProtocolError
 from trio_dynomite.model import PROXY
+from trio_dynomite.native.packed import read_entries
 from trio_dynomite.protocol.frames import FRAME_MAX, HELLO_MAX, MISTAKES, Ability, FrameReader, Kind
 from trio_dynomite.protocol.messages import (
     AskMembers,
@@ -119,9 +119,7 @@ class Incoming:
         self._line = FrameQueue(
             store, self.roster.turn, self.pipe, self._read_first, self._handle, self._broke, *fetching
         )
-        self._line.reader = FrameReader(
-            HELLO_MAX, store.read_effects, entries_reader(), reader_in_steps(store)
-        )
+        self._line.reader = FrameReader(HELLO_MAX, store.read_effects, read_entries, reader_in_steps(store))
         self._handlers = {
             Hello: self._on_hello,
             AskMembers: self._on_members,

@@ -7,8 +7,9 @@ from attrs import define, field
 from msgspec import Struct
 
 from trio_dynomite.cluster.links.frame_queue import FrameQueue
-from trio_dynomite.cluster.links.packed import framed, size_of
+from trio_dynomite.cluster.links.packed import size_of
 from trio_dynomite.data.stamp import NODE_BITS, HybridClock
+from trio_dynomite.native.frames import framed
 from trio_dynomite.protocol.messages import AnswerEntry, Answers, Busy, Message, Report, Result, Results
 from trio_dynomite.protocol.pipe import PeerPipe
 from trio_dynomite.protocol.replies import is_failure

@@ -15,7 +15,7 @@ from attrs import define, field
 
 from trio_dynomite.data.uses import Uses
 from trio_dynomite.errors import UnreadableError
-from trio_dynomite.native import compiled
+from trio_dynomite.native.frames import UsualFrames
 from trio_dynomite.protocol.frames import MISTAKES, UNREAD, FrameReader
 from trio_dynomite.protocol.messages import (
     Deltas,
@@ -102,7 +102,7 @@ class FrameQueue:
                 form: partial(self._when_here, handlers[form]) for form in _WITH_KEYS if form in handlers
             }
         if isinstance(self.store, InCore):
-            self.feed = compiled("frames", "UsualFrames", None)(self, handlers).feed
+            self.feed = UsualFrames(self, handlers).feed
 
     def _when_here(self, handle: Callable[[Fields], None], message: Fields) -> None:
         if (keys := self._keys_of(message)) or self.store.is_congested:

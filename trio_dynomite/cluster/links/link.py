@@ -18,11 +18,12 @@ from trio_dynomite.cluster.links.clocks import Offset
 from trio_dynomite.cluster.links.frame_queue import FrameQueue, Handlers
 from trio_dynomite.cluster.links.long_frames import reader_in_steps
 from trio_dynomite.cluster.links.outbox import Outbox
-from trio_dynomite.cluster.links.packed import entries_reader, framed
 from trio_dynomite.cluster.links.tunnel import TunnelPipe
 from trio_dynomite.data.effect import Flat
 from trio_dynomite.errors import UnreadableError
 from trio_dynomite.model import Level, Node
+from trio_dynomite.native.frames import framed
+from trio_dynomite.native.packed import read_entries
 from trio_dynomite.protocol.calls import Call
 from trio_dynomite.protocol.frames import (
     MISTAKES,
@@ -182,7 +183,7 @@ class Link:
         store = self.store
         self.outbox = Outbox(self.pipe, store.peer_gate)
         self._line = FrameQueue(store, self.turn, self.pipe, read_answer, self._handle, self._broke)
-        self._line.reader = FrameReader(read_entries=entries_reader(), read_in_steps=reader_in_steps(store))
+        self._line.reader = FrameReader(read_entries=read_entries, read_in_steps=reader_in_steps(store))
         usual: Handlers = {Ack: self._on_ack, Answers: self._on_answers, Digests: self._on_digests}
         self._line.let_core_read(usual)
         self._handlers = usual | {

@@ -24,7 +24,7 @@ from trio_dynomite.data.stream import STREAM, StreamBody
 from trio_dynomite.data.stream_groups import Group
 from trio_dynomite.data.types import COLLECTIONS
 from trio_dynomite.errors import ProtocolError
-from trio_dynomite.native import compiled
+from trio_dynomite.native.packed import array_at, short_values
 from trio_dynomite.protocol.frames import ReadInSteps, decode_array
 from trio_dynomite.storage.native_bodies import NativeBodies
 
@@ -38,10 +38,6 @@ LONG = 10_000
 _A_STEP = 2048
 """Values. A cell has four."""
 _DEPTH_MAX = 16
-_array_at: Callable[[memoryview, int], tuple[int, int]] = compiled("packed", "array_at", None)
-_short_values: Callable[[memoryview, int, int, int], tuple[int, int]] = compiled(
-    "packed", "short_values", None
-)
 
 
 def reader_in_steps(store: Store) -> ReadInSteps | None:
@@ -56,10 +52,10 @@ def _steps(containers: Any, body: memoryview) -> Steps[list[Any]] | None:
 
 def _has_long(body: memoryview) -> bool:
     """Whether a long array lies within a field of a frame. The fields themselves may be long."""
-    fields, at = _array_at(body, 0)
+    fields, at = array_at(body, 0)
     for _ in range(min(fields, _A_STEP)):
-        count, at = _array_at(body, at)
-        passed, at = _short_values(body, at, abs(count), LONG)  # -1: it is one value
+        count, at = array_at(body, at)
+        passed, at = short_values(body, at, abs(count), LONG)  # -1: it is one value
         if passed < count:
             return True
     return False
@@ -85,7 +81,7 @@ class _Reader:
 
     def _array(self, wanted: int | None = None) -> int:
         """Read the head of an array."""
-        count, self.at = _array_at(self.body, self.at)
+        count, self.at = array_at(self.body, self.at)
         if count < 0 or wanted not in (None, count):
             raise ProtocolError("a malformed collection")
         return count
@@ -93,7 +89,7 @@ class _Reader:
     def _short(self, most: int) -> list[Any]:
         """Decode the next values, up to one with a long array."""
         start = self.at
-        count, self.at = _short_values(self.body, start, min(most, _A_STEP), LONG)
+        count, self.at = short_values(self.body, start, min(most, _A_STEP), LONG)
         return decode_array(b"\xdd" + count.to_bytes(4) + self.body[start : self.at])
 
     def _values(self, count: int) -> Steps[list[Any]]:

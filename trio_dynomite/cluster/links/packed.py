@@ -1,23 +1,11 @@
 """Lists of requests, replies and effects, which are Python's, or the native core's
 (`native/packed.pyx`, `native/effects.pyx`)."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from typing import Any
 
 from trio_dynomite.data.effect import Flat
-from trio_dynomite.native import compiled
-from trio_dynomite.protocol.frames import ReadEntries, decode_entries, encode_body
-from trio_dynomite.protocol.messages import Message
-
-
-def entries_reader() -> ReadEntries:
-    """Reads frames with such lists."""
-    read: ReadEntries = compiled("packed", "read_entries", decode_entries)
-    return read
-
-
-framed: Callable[[Message], bytes] = compiled("frames", "framed", Message.encoded)
-"""Encodes a message that may have such lists. None of its last fields may have its default."""
+from trio_dynomite.protocol.frames import encode_body
 
 
 def raw(values: Any) -> Any:

@@ -29,7 +29,7 @@ class OwnState:
     """Grows when a primary changes on which a peer may rely. 0 is never used."""
     primaries: list[str] = field(factory=list)
     """The name of each replica set's primary, as this node sees it."""
-    flags: int = BASELINE | Ability.POSTPONES | Condition.ONLY_QUORUMS
+    flags: int = BASELINE | Ability.SMALL_KEYS | Ability.POSTPONES | Condition.ONLY_QUORUMS
     """The bits that this node reports, beside those that follow from other fields."""
 
     @property

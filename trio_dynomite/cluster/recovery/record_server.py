@@ -8,7 +8,6 @@ from attrs import define
 from trio_dynomite.cluster.links.acceptor import Acceptor
 from trio_dynomite.cluster.links.frame_queue import keys_of
 from trio_dynomite.cluster.links.link import LOCKED, UNREADABLE
-from trio_dynomite.cluster.links.packed import framed
 from trio_dynomite.cluster.recovery.data_ring import DataRing
 from trio_dynomite.cluster.recovery.horizon import Horizons
 from trio_dynomite.cluster.recovery.parts import Parts
@@ -16,6 +15,7 @@ from trio_dynomite.cluster.recovery.sync_pages import SyncPage, parts_asked, sho
 from trio_dynomite.cluster.replication.delivery import Delivery
 from trio_dynomite.cluster.replication.deltas import deltas_for
 from trio_dynomite.cluster.roster import Roster
+from trio_dynomite.native.frames import framed
 from trio_dynomite.protocol.messages import Digest, Digests, Fetch, Records, Slots, SyncSlots
 
 

@@ -13,10 +13,10 @@ from attrs import define, field
 
 from trio_dynomite.cluster.links.acceptor import Acceptor
 from trio_dynomite.cluster.links.joint_frames import JointFrames
-from trio_dynomite.cluster.links.packed import framed
 from trio_dynomite.cluster.replication.delivery import Delivery
 from trio_dynomite.cluster.replication.gaps import Gaps
 from trio_dynomite.errors import UnreadableError
+from trio_dynomite.native.frames import framed
 from trio_dynomite.protocol.frames import JOINT, NOT_AGREED, QUORUM_FRAME
 from trio_dynomite.protocol.messages import Ack, Deltas, Effects, Gap, Guard, ReplyRecords
 

@@ -32,9 +32,9 @@ from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.protocol.replies import error
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.expiry import expire
-from trio_dynomite.storage.memory import MemoryStore, NativeStore
+from trio_dynomite.storage.memory import NativeStore
 from trio_dynomite.storage.scale import Scale
-from trio_dynomite.storage.sizes import weight, weight_without_core
+from trio_dynomite.storage.sizes import weight
 from trio_dynomite.storage.usage import NO_EVICTION, SLACK, HotKeys
 
 if TYPE_CHECKING:
@@ -61,8 +61,6 @@ _DRAWS_MAX = 256
 _FAIR = 0.9
 """A primary with less than 90 % of its share of the keys lets the others evict, for up to `SLACK`."""
 _SLACK_EVERY_S = 0.25
-_SURCHARGE = 220
-"""About the bytes that a string takes more without the native core."""
 
 
 def refusal_when_full(spec: CommandSpec, args: list[bytes]) -> bytes | None:
@@ -123,8 +121,6 @@ class Eviction:
     def __attrs_post_init__(self) -> None:
         self.remote_reads = RemoteReads(self.keyspace, self.turn, self.table, self.broadcasts)
         self.garbage.roster.own.flags |= int(Ability.EVICTS)
-        if isinstance(self.store, NativeStore):
-            self.garbage.roster.own.flags |= int(Ability.SMALL_KEYS)
 
     @property
     def store(self) -> Store:
@@ -141,7 +137,7 @@ class Eviction:
     def keys_bytes(self) -> int:
         """Bytes of memory that the keys take, also without a limit: here with indexes, or on their server."""
         store = self.store
-        if isinstance(store, MemoryStore):
+        if isinstance(store, NativeStore):
             return self._scale.weigh(store) + self.index_bytes if store.usage is None else self.used
         return store.health.server_memory or store.cached_bytes
 
@@ -194,7 +190,7 @@ class Eviction:
         self.is_limited = limit > 0 or store.health.refusal is not None
         self._stuck_at, self.was_full, self._slack = -1, False, 0
         self.garbage.configure(limit, self.policy)
-        if not store.capabilities.is_in_memory:
+        if not isinstance(store, NativeStore):
             self._track_hot_keys()
             return
         if not (limit or tracks):
@@ -269,21 +265,12 @@ class Eviction:
             slot += 1
 
     def _look_at_replica_sets(self) -> None:
-        """Follow the primaries, and count as generously as the replicas do.
-
-        A replica with larger keys would otherwise evict all of its own, and still exceed its limit."""
+        """Follow the primaries."""
         usage = self.store.usage
         if usage is not None:
             held = [replica_set for replica_set in self.table.replica_sets if replica_set.is_replica]
             self.share = sum([replica_set.is_ready for replica_set in held]) / max(1, len(held))
             usage.draws = min(round(self.samples / (self.share or 1)), _DRAWS_MAX)
-            peers = [
-                peer for replica_set in held for peer in replica_set.everywhere() if peer.reported.ring_digest
-            ]
-            surcharge = 0 if all([peer.reported.flags & Ability.SMALL_KEYS for peer in peers]) else _SURCHARGE
-            if surcharge != usage.surcharge and isinstance(self.store, NativeStore):
-                usage.surcharge = surcharge
-                self._count_again()
 
     def _allow_slack(self) -> None:
         """Raise this node's limit a little while it is primary for too few keys.
@@ -365,13 +352,13 @@ class Eviction:
         usage, store, pending = self.store.usage, self.store, self.remote_evictions.pending
         if usage is None or not usage.limit or not self.policy.startswith("volatile"):
             return False
-        left, weigh = usage.used - sum(pending.values()), weight_without_core if usage.surcharge else weight
+        left = usage.used - sum(pending.values())
         room = usage.limit * self.limit // (self.limit + self._slack)  # of the keys alone, without the slack
         while left > room and len(pending) < _IN_A_TURN:
             key = usage.victim(self._may_ask_for)
             if key is None:
                 return False
-            size = weigh(key, store.get(store.slot_of(key), key))
+            size = weight(key, store.get(store.slot_of(key), key))
             self.remote_evictions.ask(key, size, self._evicted_elsewhere, only_volatile=True)
             left -= size
         return True

@@ -40,7 +40,7 @@ from trio_dynomite.data.stamp import (
     milliseconds,
     partial_horizon,
 )
-from trio_dynomite.protocol.calls import AskMixedSlotDigests
+from trio_dynomite.protocol.calls import AskSlotDigests
 from trio_dynomite.storage.tombstones import slots_with_garbage
 from trio_dynomite.storage.usage import NO_EVICTION
 
@@ -241,7 +241,7 @@ class EarlyCollection:
                 self.horizons.announce(peer, question.partial_horizon, [])
             self.horizons.announce(peer, horizon, [])
             answered = partial(self._answered, question, horizon, ours, peer)
-            roster.broadcasts.send(peer, AskMixedSlotDigests(question.slots), answered)
+            roster.broadcasts.send(peer, AskSlotDigests(question.slots), answered)
             link.flush()  # before further effects
 
     def _answered(self, question: Question, horizon: int, ours: list[int], peer: Peer, theirs: Any) -> None:

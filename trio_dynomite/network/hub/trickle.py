@@ -1,39 +1,20 @@
 """Send a client's output slowly, from a thread, while its next reply takes long.
 
 Clients give up after some seconds of silence, and some then send their requests again. So the output that
-precedes a slow reply is spread over the wait. A turn may be that long, so it takes a thread. With the native
-core, that needs no GIL (`native/trickle.pyx`).
+precedes a slow reply is spread over the wait. A turn may be that long, so it takes a thread, which needs no
+GIL (`native/trickle.pyx`).
 """
 
-import os
-import select
 import socket
 import threading
-from contextlib import suppress
 
 from attrs import define, field
 
-from trio_dynomite.native import compiled
+from trio_dynomite.native.trickle import send_slowly
 
 PIECES = 240
 """With `_PAUSE_MS`, they last for the two minutes that other nodes wait for a busy one."""
 _PAUSE_MS = 500
-
-
-def send_slowly(fd: int, data: bytes, at_once: int, piece: int, pause_ms: int, stop: int) -> int:
-    """Send `at_once` bytes, and then `piece` bytes after each pause, until the descriptor `stop` is readable
-    or the connection fails. Return how many bytes were sent."""
-    sent, view, waiting = 0, memoryview(data), select.poll()
-    waiting.register(stop, select.POLLIN)
-    with suppress(OSError):
-        while sent < len(data):
-            is_fast = sent < at_once
-            waiting.register(fd, select.POLLOUT if is_fast else 0)
-            if stop in dict(waiting.poll(None if is_fast else pause_ms)):
-                break
-            with suppress(BlockingIOError):
-                sent += os.write(fd, view[sent : at_once if is_fast else sent + piece])
-    return sent
 
 
 @define(eq=False)
@@ -55,8 +36,9 @@ class Trickle:
 
     def _run(self) -> None:
         at_once = max(len(self.data) - self.pieces * self.piece_bytes, 0)
-        send = compiled("trickle", "send_slowly", send_slowly)
-        self._sent = send(self.fd, self.data, at_once, self.piece_bytes, _PAUSE_MS, self._stop[0].fileno())
+        self._sent = send_slowly(
+            self.fd, self.data, at_once, self.piece_bytes, _PAUSE_MS, self._stop[0].fileno()
+        )
 
     def stop(self) -> int:
         """End the thread, and return how many bytes it has sent."""

@@ -19,7 +19,6 @@ of commands before EXEC.
 
 from collections.abc import Callable
 from itertools import chain
-from typing import Any
 
 from attrs import define, field
 
@@ -27,10 +26,10 @@ from trio_dynomite.data.opaque import OpaqueBody
 from trio_dynomite.data.record import COUNTS, EXPIRES, EXPIRY, STAMP, VALUE, Record, text
 from trio_dynomite.data.stamp import STAMP_BYTES
 from trio_dynomite.errors import ProtocolError
-from trio_dynomite.native import compiled
+from trio_dynomite.native.cells import NativeCells
+from trio_dynomite.native.redis_writes import Writes
 from trio_dynomite.protocol.replies import bulk_array
 from trio_dynomite.storage.redis.cells import encode_cell, native_of
-from trio_dynomite.storage.redis.containers import NATIVE_CELLS
 from trio_dynomite.storage.redis.heads import encode_head, has_elements, listed_head
 from trio_dynomite.storage.redis.layout import cells_at, get_head_start, groups_at, heads_at, set_head_start
 from trio_dynomite.storage.redis.library import NAME
@@ -61,7 +60,6 @@ _NULL_MAX = 5
 _HEAD_SET = b"%%b$%%d\r\n%%b\r\n$%d\r\n%%b\r\n" % STAMP_BYTES
 """The end of the request that sets a plain string's head, after `set_head_start`."""
 _MULTI, _EXEC = packed("MULTI"), packed("EXEC")
-_writes = compiled("redis_writes", "Writes", lambda *_: None)
 
 
 @define(eq=False)
@@ -86,15 +84,15 @@ class Bundle:
     _changes: list[bytes] = field(factory=list)
     _replaced: set[bytes] = field(factory=set)
     """Keys that are replaced completely."""
-    _core: Any = field(init=False)
+    _core: Writes = field(init=False)
 
     def __attrs_post_init__(self) -> None:
-        self._core = _writes(NAME, self._blind, self._replaced, encode_cell, native_of)
+        self._core = Writes(NAME, self._blind, self._replaced, encode_cell, native_of)
 
     @property
     def room(self) -> int:
         """How many more keys it takes."""
-        size = self._size if self._core is None else self._size + self._core.size
+        size = self._size + self._core.size
         keys_max = _KEYS_MAX if self.is_whole else BUNDLE_KEYS
         return keys_max - self._keys if size < self._bytes_max else 0
 
@@ -127,7 +125,7 @@ class Bundle:
         elif held is None or not held.is_sure or held.head != entry.version:
             held = entry.held = Held(None)
         before = held.record
-        if record is not None and type(record[COUNTS]) is NATIVE_CELLS:
+        if record is not None and type(record[COUNTS]) is NativeCells:
             held.head = self._core.add_cells(key, self.slot_of(key), record, before is None)
         elif (
             record is None
@@ -204,7 +202,7 @@ class Bundle:
             parts.append(bulk_array((b"DEL", *self._gone)))
         parts += self._others
         parts += self._heads
-        commands, count, change = (b"", 0, b"") if self._core is None else self._core.take()
+        commands, count, change = self._core.take()
         count += len(parts) + bool(self._changed) + bool(change) + 1
         parts.append(commands)
         if self._changed:
@@ -237,7 +235,7 @@ class Bundle:
         """Return the keys whose server version was not the expected one: the arrays at the end of all
         replies."""
         refused = []
-        for keys in filter(None, (self._core and self._core.changed, self._changed[::_KEYS_EACH])):
+        for keys in filter(None, (self._core.changed, self._changed[::_KEYS_EACH])):
             last, _, numbers = last.rpartition(b"*")
             if numbers.count(_CHANGED) < len(keys):
                 both = zip(keys, numbers.split()[1:], strict=True)

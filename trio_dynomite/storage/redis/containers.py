@@ -16,10 +16,7 @@ from trio_dynomite.data.record import Record
 from trio_dynomite.data.sequence import LIST
 from trio_dynomite.data.sized import SizedEntries, SizedSequence
 from trio_dynomite.data.stream import STREAM
-from trio_dynomite.native import compiled
 
-NATIVE_CELLS = compiled("cells", "NativeCells", None)
-"""The class of the core's cells; None without the core."""
 _MARK = b"\x01trio-dynomite"
 _NOTES_FEW = 16
 """The number of list operations that are always worth sending, however short the list is."""

@@ -13,12 +13,11 @@ from typing import Any, Literal
 import hiredis
 from attrs import frozen
 
-from trio_dynomite.data.cells import PythonCells
 from trio_dynomite.data.record import COUNTS, VALUE, Record, digest
 from trio_dynomite.errors import ProtocolError
+from trio_dynomite.native.cells import NativeCells
 from trio_dynomite.protocol.replies import bulk_array
 from trio_dynomite.storage.redis.bundle import Bundle, mistake_in
-from trio_dynomite.storage.redis.containers import NATIVE_CELLS
 from trio_dynomite.storage.redis.heads import encode_head, listed_head
 from trio_dynomite.storage.redis.layout import (
     CALENDAR,
@@ -46,7 +45,6 @@ class RedisDriver:
     """Implements `remote.driver.ListingDriver` for Redis and Valkey."""
 
     slot_of: Callable[[bytes], int]
-    has_core: bool = NATIVE_CELLS is not None
 
     def refusal(self, key: bytes) -> str | None:
         """Refuse keys that begin like the node's own."""
@@ -77,9 +75,9 @@ class RedisDriver:
     def found(self, key: bytes, reply: Reply) -> Entry:
         """Return the record. Without a head, another program has written the key."""
         answer = value_in(reply, "read a key")
-        record = record_in(key, answer, NATIVE_CELLS if self.has_core else PythonCells)
+        record = record_in(key, answer, NativeCells)
         head = answer[0] or b""
-        if head and record is not None and type(record[COUNTS]) is NATIVE_CELLS:
+        if head and record is not None and type(record[COUNTS]) is NativeCells:
             record[COUNTS].begin_notes(head, record)
         uncounted = None if head or record is None else digest(record)
         entry = Entry(record, head, held=Held(record, head, True), uncounted=uncounted)

@@ -12,18 +12,24 @@ from typing import ClassVar
 
 from attrs import define, field
 
+from trio_dynomite.data.cells import Cells, PythonCells
 from trio_dynomite.data.databases import MARK
-from trio_dynomite.data.record import ABSENT, EXPIRES, VALUE, Record, tombstone
+from trio_dynomite.data.effect import Flat, keys_in
+from trio_dynomite.data.record import ABSENT, COUNTS, EXPIRES, VALUE, Record, tombstone
 from trio_dynomite.data.stamp import milliseconds, pack, unpack
 from trio_dynomite.model import ENGINES, Capabilities
+from trio_dynomite.native.server_cache import ServerCache
+from trio_dynomite.native.tree import free_garbage
 from trio_dynomite.storage.contract import SLOTS, SLOTS_OPEN, hash_of
 from trio_dynomite.storage.gate import AfterCommit
+from trio_dynomite.storage.in_core import BodiesInCore
 from trio_dynomite.storage.metadata import Item
-from trio_dynomite.storage.remote.batched import FLUSH_STAMP, TRIAL, UNCOMMITTED, BatchedStore
-from trio_dynomite.storage.remote.cache import Entry
+from trio_dynomite.storage.remote.batched import FLUSH_STAMP, TRIAL, UNCOMMITTED, BatchedStore, Parcel
+from trio_dynomite.storage.remote.cache import Cache, Entry
 from trio_dynomite.storage.remote.calendar import ServerCalendar
 from trio_dynomite.storage.remote.driver import WRITE_COUNTER, Head, Reply, Was
-from trio_dynomite.storage.remote.slots import NO_KEYS, ListedSlot, Look, counted_as
+from trio_dynomite.storage.remote.slots import NO_KEYS, Look, counted_as
+from trio_dynomite.storage.remote.split import Home, SplitCache, SplitSlot
 from trio_dynomite.storage.store import Store
 
 _METADATA = {Item.IDENTITY: b"I", Item.MEMBERS: b"N", Item.LIBRARIES: b"L", Item.UNCOMMITTED: UNCOMMITTED}
@@ -46,11 +52,12 @@ PASSED = frozenset((*_STRINGS, *_COLLECTIONS))
 
 
 @define(repr=False)
-class ListedStore(BatchedStore):
+class ListedStore(BodiesInCore, BatchedStore):
     """The records of one node, on a server that can list them."""
 
     capabilities: ClassVar[Capabilities] = ENGINES["redis"]
-    records: list[ListedSlot] = field(init=False)
+    records: list[SplitSlot] = field(init=False)
+    cache: SplitCache = field(init=False)
     expiry_index: ServerCalendar = field(init=False)
     passed: int = 0
     """Number of commands that the server answered itself."""
@@ -87,9 +94,6 @@ class ListedStore(BatchedStore):
         self.metadata.write = self._write_metadata
         super().__attrs_post_init__()
 
-    def _make_slots(self) -> list[ListedSlot]:
-        return [ListedSlot(self.cache, self.driver.check, self._count_in, slot) for slot in range(SLOTS)]
-
     def _count_in(self, slot: int, key: bytes, entry: Entry) -> None:
         """Count a key without a head at its first change, which takes the old record off the figures."""
         record, digest_, entry.uncounted = entry.record, entry.uncounted or 0, None
@@ -98,6 +102,98 @@ class ListedStore(BatchedStore):
             self.sums[slot] += hash_of(key) * digest_
             self._date(slot, record, 1)
             self._plan(slot, key, record)
+
+    # The records in the core's table (`split.py`)
+
+    def _make_cache(self) -> SplitCache:
+
+        self._make_table()
+        self.cache = cache = SplitCache(self.cache_bytes, slot_of=self.slot_of, entry_of=self.driver.entry_of)
+        passed = frozenset([name.encode() for name in PASSED - {"get"}])
+        cache.in_core = ServerCache(self._table, self, self._home_of, passed)
+        return cache
+
+    def _make_slots(self) -> list[SplitSlot]:
+        slots = [SplitSlot(self.cache, self.driver.check, self._count_in, slot) for slot in range(SLOTS)]
+        for slot in slots:
+            slot.in_core = self.cache.in_core
+        self.cache.in_core.count_in(slots)
+        return slots
+
+    def _home_of(self, key: bytes) -> Home:
+        """Return where a key is that the table does not have."""
+        cache = self.cache
+        if key in cache.young or (key not in cache.locked and Cache.find(cache, key) is not None):
+            return Home.IN_MEMORY
+        return Home.ON_SERVER if self._needs_no_read(key) else Home.AWAITED
+
+    def missing_in(self, effects: Flat) -> list[bytes]:
+        """As in `Store`: all keys or none, so that none leaves the cache while the others are fetched."""
+        return keys_in(effects) if super().missing_in(effects) else []
+
+    def set(self, slot: int, key: bytes, new: Record, before: int | None = None) -> None:
+        """As in `Store`. New cells are copied into the core's containers."""
+        super().set(slot, key, self._adopted(new), before)
+
+    def _adopted(self, record: Record) -> Record:
+        return self._bodies.adopted(record) if type(record[COUNTS]) is PythonCells else record
+
+    def _keep(self, key: bytes, found: Entry) -> None:
+        if found.record is not None and isinstance(found.record[COUNTS], Cells):
+            found.record = self._adopted(found.record)
+            is_counted = found.uncounted is None and found.vanished is None
+            if (
+                is_counted
+                and not found.is_partial
+                and self.cache.in_core.keep(self.slot_of(key), key, found.record)
+            ):
+                return
+        super()._keep(key, found)
+
+    def _keep_string(self, key: bytes, record: Record | None) -> None:
+        if not self.cache.in_core.keep(self.slot_of(key), key, record):
+            super()._keep_string(key, record)
+
+    def _idle(self, key: bytes, entry: Entry) -> None:
+        """As in `RemoteStore`. A record that fits returns to the table."""
+        super()._idle(key, entry)
+        is_needed = key in self._wanted or entry.uncounted is not None
+        if not is_needed and self.cache.in_core.keep(self.slot_of(key), key, entry.record):
+            self.cache.drop(key)
+
+    def _begin_sending(self) -> None:
+        """Put the table's changes into parcels. The last one stays open for the turn's entries."""
+        cache = self.cache
+        number, changes = cache.in_core.take()
+        if not changes:
+            return
+        commit, at = self._new_commit(0), 0
+        while at < len(changes):
+            if at:
+                self._send_parcel()
+            parcel = self._open_parcel()
+            parcel.commits.append(commit)
+            offered = changes[at : at + parcel.bundle.room]
+            parcel.changes = offered[: parcel.bundle.add_changes(offered)]
+            at += len(parcel.changes)
+            commit.left += 1
+        parcel.sending, cache.sendings[number] = number, parcel
+
+    def _answered(self, parcel: Parcel, refused: Sequence[bytes] = (), *, is_full: bool = False) -> None:
+        cache, unwritten = self.cache, frozenset(refused)
+        for key, slot, *_ in parcel.changes if is_full or refused else ():
+            if not is_full and key not in unwritten:
+                continue
+            entry = cache.find(key)
+            assert entry is not None, "a key stays until its sending is answered"
+            self.records[slot].note(key, entry.record)  # a listing that follows will lack it
+            if is_full:
+                self.unwritten.entries[key] = entry
+            else:  # it is written again after the reply to its last sending
+                entry.hold_up(set(parcel.commits))
+        if parcel.sending is not None:
+            cache.in_core.answer(parcel.sending)
+            del cache.sendings[parcel.sending]
 
     # Start of a session
 
@@ -298,7 +394,7 @@ class ListedStore(BatchedStore):
                 records.note(key, records.get(key))
 
     def _unsent(self) -> list[bytes]:
-        return [*self.cache.busy]
+        return [*self.cache.busy, *self.cache.in_core.unsent()]
 
     def _listed(self, slot: int, heads: dict[bytes, Head]) -> None:
         self._note_unsent()
@@ -457,6 +553,9 @@ class ListedStore(BatchedStore):
 
     def flush(self, first: int, last: int, stamp: int) -> None:
         """As in `Store`; the server keeps it, too."""
+        for slot, former in enumerate(self.flush_stamps[first : last + 1], first):
+            for key in self.cache.in_core.cut(slot, stamp) if stamp > former else ():
+                self.cache.find(key)
         super().flush(first, last, stamp)
         # Not lower, should an older flush have come late.
         flush_stamp = min(self.flush_stamps[first : last + 1])
@@ -467,16 +566,20 @@ class ListedStore(BatchedStore):
         if not self.health.has_unstored:
             return False
         has_flush = any([name.startswith(FLUSH_STAMP) for name in (*self._notes, *self.unwritten.notes)])
-        return has_flush or self._has_unsent(keys)
-
-    def _has_unsent(self, keys: Sequence[bytes]) -> bool:
-        return not self.cache.busy.keys().isdisjoint(keys)
+        return has_flush or not set(keys).isdisjoint(self._unsent())
 
     def commit(self) -> None:
-        """Send the changes of the turn."""
+        """Send the changes of the turn, and free a part of the large bodies that were deleted."""
+        cache = self.cache
+        kept = cache.in_core.unsent() if self.unwritten.is_refusing else []
+        for key in cache.in_core.take_outgrown() + kept:
+            cache.find(key)
+        if kept:  # they are entries now, so this only empties the list, which each turn would walk again
+            cache.in_core.take()
         self._note_unsent()
         super().commit()
         self.expiry_index.send()
+        free_garbage()
 
     def _take_notes(self, names: list[bytes]) -> list[bytes]:
         if _METADATA[Item.IDENTITY] in names:  # so every session has a write counter, even one without writes

@@ -40,7 +40,7 @@ from trio_dynomite.storage.rocksdb.cells import DiskCells
 from trio_dynomite.storage.rocksdb.containers import SMALL_AT, DiskContainers
 from trio_dynomite.storage.rocksdb.disk import Disk, Range
 from trio_dynomite.storage.rocksdb.order import DiskOrder
-from trio_dynomite.storage.rocksdb.packed_cells import KINDS
+from trio_dynomite.storage.rocksdb.packing import CELL_KINDS
 from trio_dynomite.storage.rocksdb.segments import Segments
 
 _LOOKUP_ELEMENTS = 16
@@ -76,7 +76,7 @@ def body_of(disk: Disk, slot: int, owner: bytes, fields: list[Any]) -> Any:
         small_at, fields = fields[0], fields[1:]
     if fields[0] == OPAQUE:
         return OpaqueBody.unpack(fields[1:])
-    body = _LAYOUTS[OF_CELLS if fields[0] in KINDS else fields[0]].opened(disk, slot, owner, fields)
+    body = _LAYOUTS[OF_CELLS if fields[0] in CELL_KINDS else fields[0]].opened(disk, slot, owner, fields)
     body.containers.small_at = small_at
     return body
 

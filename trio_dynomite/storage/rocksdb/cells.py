@@ -14,6 +14,13 @@ from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.compact_cells import CompactCell, compact, full_cell
 from trio_dynomite.data.record import VALUE, Record
 from trio_dynomite.data.uses import ALL, Places
+from trio_dynomite.native.stored import (
+    burial,
+    cell_keys,
+    cells_in,
+    decoded,
+    stored_cells,
+)
 from trio_dynomite.storage.codec import decode_record, encode_cell, encode_record
 from trio_dynomite.storage.rocksdb.deferred import Pair
 from trio_dynomite.storage.rocksdb.disk import CHUNK_BYTES, FIRST_CHUNK, Area, Range
@@ -21,15 +28,8 @@ from trio_dynomite.storage.rocksdb.order import DiskOrder
 from trio_dynomite.storage.rocksdb.pinned import Pinned
 from trio_dynomite.storage.rocksdb.recent import UNKNOWN
 from trio_dynomite.storage.rocksdb.sparse import SIZE_MIN, SPARSE
-from trio_dynomite.storage.rocksdb.stored import (
-    PLACE_BYTES,
-    burial,
-    cell_keys,
-    cells_in,
-    decoded,
-    stored_cells,
-)
 
+PLACE_BYTES = 6
 _STRETCH = 8
 """The average number of elements in a stretch of places."""
 _STRETCH_MAX = 40

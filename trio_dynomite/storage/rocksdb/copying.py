@@ -95,9 +95,7 @@ class Copies(Series):
 
 def open_target(folder: Path, source: Store, partitioner: str) -> RocksStore:
     """Make a RocksDB that is only filled with the records of `source`."""
-    return open_store(
-        str(folder), source.slot_of, partitioner, tuning=_FOR_WRITING, cache_bytes=0, has_core=False
-    )
+    return open_store(str(folder), source.slot_of, partitioner, tuning=_FOR_WRITING, cache_bytes=0)
 
 
 def copy_of(store: Store, slot: int) -> Copy:

@@ -23,8 +23,8 @@ from attrs import define, field
 
 from trio_dynomite.data.cells import Draw
 from trio_dynomite.data.uses import Guess, Use, plain
+from trio_dynomite.native.cache import Cache
 from trio_dynomite.storage.rocksdb.bodies import counting, entries_of, is_walk, ranges_of
-from trio_dynomite.storage.rocksdb.cache import Cache
 from trio_dynomite.storage.rocksdb.containers import is_cell
 from trio_dynomite.storage.rocksdb.disk import Area, Disk, Range
 from trio_dynomite.storage.rocksdb.keeping import Keeping, long_and_short
@@ -180,8 +180,8 @@ class Fetcher:
         others, waiter.others = waiter.others, ()
         if not others or self.reader is None or self.disk.error is not None:
             return True
-        room = _FIRST * _WAITER_BYTES // (self._filled - waiter.filled_before + 1)
-        return self._has_records(waiter, self.cache.missing(others[:room]))
+        fitting = _FIRST * _WAITER_BYTES // (self._filled - waiter.filled_before + 1)
+        return self._has_records(waiter, self.cache.missing(others[: max(fitting - _FIRST, 0)]))
 
     def _has_entries(self, waiter: _Waiter) -> bool:
         find, waiter.used = waiter.used, None

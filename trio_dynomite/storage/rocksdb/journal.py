@@ -16,7 +16,7 @@ from rocksdict import WriteBatch
 
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.rocksdb.disk import Disk
-from trio_dynomite.storage.rocksdb.summaries import SUMMARIES, columns_of, generation_of, packed, unpacked
+from trio_dynomite.storage.rocksdb.summaries import SUMMARIES, generation_of, unpacked
 
 JOURNAL = b"J"
 _ENTRIES_MAX, _BYTES_MAX = SLOTS, 2 << 20
@@ -37,9 +37,8 @@ class Journal:
 
     def __init__(self, disk: Disk, sums: list[int], dead: list[int], with_dead_cells: set[int]) -> None:
         self._disk, self._sums, self._dead, self.with_dead_cells = disk, sums, dead, with_dead_cells
-        self.summaries: Callable[[int, list[int], list[int], list[int]], bytes] = self._summaries
-        """Takes the generation, some slots, their newest timestamps, and the slots with counts. Returns their
-        columns. The native core has a faster one."""
+        self.summaries: Callable[[int, list[int], list[int], list[int]], bytes]
+        """As in `native.cache.Cache`."""
         self.counted: Sequence[Counted] = ()
         """For each slot."""
         self.newests = [0] * SLOTS
@@ -102,21 +101,6 @@ class Journal:
         generation, newests = self._generation + 1, [self.newests[slot] for slot in used]
         batch.put(SUMMARIES, self.summaries(generation, used, newests, used))
         self._pending = (generation, 0, 0)
-
-    def _summaries(
-        self, generation: int, slots: list[int], newests: list[int], recounted: list[int]
-    ) -> bytes:
-        totals = columns_of([self._sums[slot] for slot in slots])
-        if not recounted:
-            return packed(generation, slots, totals, newests)
-        dead, with_dead_cells, counted = self._dead, self.with_dead_cells, self.counted
-        counts = (
-            [counted[slot].size for slot in recounted],
-            [dead[slot] for slot in recounted],
-            [counted[slot].volatile for slot in recounted],
-            [slot in with_dead_cells for slot in recounted],
-        )
-        return packed(generation, slots, totals, newests, recounted, counts)
 
     def committed(self) -> None:
         """Note that the batch was written."""

@@ -10,11 +10,11 @@ from attrs import define, field
 
 from trio_dynomite.data.cells import PythonCells
 from trio_dynomite.data.uses import ALL, AtOnce, Draws, Ids, Places, Scores, Search, Span, Use, plain
+from trio_dynomite.native.stored import scores_in
 from trio_dynomite.storage.rocksdb.bodies import ranges_of
 from trio_dynomite.storage.rocksdb.cells import DiskCells
 from trio_dynomite.storage.rocksdb.disk import Disk, Range, are_dense, prefix_of
 from trio_dynomite.storage.rocksdb.kept import Kept
-from trio_dynomite.storage.rocksdb.stored import scores_in
 
 _PAIRS_A_STEP, _KEYS_A_STEP = 64, 8
 _PAIR_BYTES = 180

@@ -14,16 +14,17 @@ RocksDB would step over them in every read.
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterable, Iterator
 from itertools import accumulate, islice
+from math import copysign
 from operator import eq, itemgetter
 from typing import Any
 
 from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.uses import Guess, Scores, Span, Use
+from trio_dynomite.native.stored import scores_in, stored_scores
 from trio_dynomite.storage.codec import sortable, unsigned, unsigned_in
 from trio_dynomite.storage.rocksdb.deferred import Pair
 from trio_dynomite.storage.rocksdb.disk import Area, Range
 from trio_dynomite.storage.rocksdb.pinned import Pinned
-from trio_dynomite.storage.rocksdb.stored import NUMBER_BYTES, scores_in, sign_of, stored_scores
 
 _BLOCK_MAX = 256
 _NEAR = 4096
@@ -36,6 +37,12 @@ _BEYOND = b"\xff"
 
 Value = tuple[Any, bytes]
 """A score or expiry time, and its element."""
+_NUMBER_BYTES = 8
+
+
+def _sign_of(score: float) -> bytes:
+    """Return the value under the key of a score, in which both zeros are equal."""
+    return b"" if score or copysign(1, score) > 0 else b"-"
 
 
 class DiskOrder:
@@ -82,7 +89,7 @@ class DiskOrder:
 
     def load(self, values: Iterable[Value]) -> None:
         """Fill a new order. Its bounds stay those of the area."""
-        self._load({self._key(value): sign_of(value[0]) for value in values})
+        self._load({self._key(value): _sign_of(value[0]) for value in values})
 
     def load_native(self, body: Cells) -> None:
         """The same with the scores of a body in the native core."""
@@ -96,7 +103,7 @@ class DiskOrder:
     def add(self, value: Value) -> None:
         """Add a value."""
         key = self._key(value)
-        self._area.put(key, b"" if value[0] else sign_of(value[0]))
+        self._area.put(key, b"" if value[0] else _sign_of(value[0]))
         self.size += 1
         if self.size == 1:
             self._first, self._low, self._high = value, key, key + b"\0"
@@ -228,7 +235,7 @@ class DiskOrder:
         if self._encode is sortable:
             scores: list[Value] = scores_in(self.prefix, pairs)
             return scores
-        at, to = len(self.prefix), len(self.prefix) + NUMBER_BYTES
+        at, to = len(self.prefix), len(self.prefix) + _NUMBER_BYTES
         return [(unsigned_in(key[at:to]), key[to:]) for key, _ in pairs]
 
     def _keys(self, lower: bytes, upper: bytes) -> list[bytes]:

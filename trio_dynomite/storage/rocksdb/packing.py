@@ -3,23 +3,29 @@
     "p", form, timestamp (12 bytes), [timestamp of the expiry (12), expiry time (8)], body
 
 The form has the number of the type, and two bits. The body has the bytes that the native core keeps in
-memory: the elements of a list, each behind its size, or cells (`packed_cells.py`).
+memory: the elements of a list, each behind its size, or cells:
+
+    made (12 bytes), base (12), and for each cell: its size (1 byte; 0: more than 255), the cell
+
+`native/cell.pyx` describes a cell. Live cells come first: those of a sorted set by score, others in the order
+in which they were added. The digest sum is computed when they are read.
 """
 
 from struct import Struct
 from typing import Any
 
+from trio_dynomite.data.cells import HASH, SET, SORTED_SET
 from trio_dynomite.data.record import Record
 from trio_dynomite.data.sequence import LIST, ListBody
 from trio_dynomite.data.stamp import STAMP_BYTES
-from trio_dynomite.native import compiled
+from trio_dynomite.native.packing import decode_cells, decode_items, encode_cells, encode_items
 from trio_dynomite.storage.native_bodies import NativeBodies
-from trio_dynomite.storage.rocksdb import packed_cells
 
 ELEMENTS_MAX = 128
 """With tombstones. `Tuning.packed_size` limits their bytes."""
 PACKED = ord("p")
-_KINDS = (*packed_cells.KINDS, LIST)
+CELL_KINDS = (HASH, SET, SORTED_SET)
+_KINDS = (*CELL_KINDS, LIST)
 _TYPE, _HAS_VALUE, _HAS_EXPIRY = 3, 4, 8
 _BODY_AT = 2 + STAMP_BYTES
 _expiry = Struct(f">{STAMP_BYTES}sq")
@@ -31,15 +37,19 @@ def count_of(body: Any) -> int:
 
 
 class Packing:
-    """Encodes small bodies in Python's containers."""
+    """Encodes small bodies, which are in the native core's containers."""
 
-    def __init__(self) -> None:
-        self._encode_cells, self._decode_cells = packed_cells.encode_cells, packed_cells.decode_cells
-        self._encode_items = packed_cells.encode_items
+    def __init__(self, bodies: NativeBodies) -> None:
+        self._bodies = bodies
 
     def adopted(self, record: Record) -> Record:
         """Return `record` with its body in the containers that `encode` takes."""
-        return record
+        return self._bodies.adopted(record)
+
+    def _list(self, data: bytes) -> ListBody:
+        body = ListBody(self._bodies)
+        body.items = decode_items(data)
+        return body
 
     def encode(self, record: Record) -> bytes:
         """Encode a record with an adopted body."""
@@ -47,7 +57,7 @@ class Packing:
         form, date = _KINDS.index(body.kind) | (0 if value is None else _HAS_VALUE), b""
         if expiry or expires_ms:
             form, date = form | _HAS_EXPIRY, _expiry.pack(expiry.to_bytes(STAMP_BYTES), expires_ms)
-        data = self._encode_items(body.items) if type(body) is ListBody else self._encode_cells(body)
+        data = encode_items(body.items) if type(body) is ListBody else encode_cells(body)
         return b"%c%c%b%b%b" % (PACKED, form, stamp.to_bytes(STAMP_BYTES), date, data)
 
     def decode(self, data: bytes) -> Record:
@@ -56,31 +66,6 @@ class Packing:
         if form & _HAS_EXPIRY:
             (expiry, expires_ms), at = _expiry.unpack_from(data, at), at + _expiry.size
         kind = _KINDS[form & _TYPE]
-        body = self._list(data[at:]) if kind == LIST else self._decode_cells(form & _TYPE, data[at:])
+        body = self._list(data[at:]) if kind == LIST else decode_cells(form & _TYPE, data[at:])
         value = kind if form & _HAS_VALUE else None
         return (int.from_bytes(data[2:_BODY_AT]), value, int.from_bytes(expiry), expires_ms, body)
-
-    def _list(self, data: bytes) -> ListBody:
-        body = ListBody()
-        body.items.extend(packed_cells.decode_items(data))
-        return body
-
-
-class NativePacking(Packing):
-    """Encodes small bodies in the native core's containers, to the same format."""
-
-    def __init__(self, bodies: NativeBodies) -> None:
-        self._bodies = bodies
-        self._encode_cells = compiled("packing", "encode_cells", None)
-        self._decode_cells = compiled("packing", "decode_cells", None)
-        self._encode_items = compiled("packing", "encode_items", None)
-        self._decode_items = compiled("packing", "decode_items", None)
-
-    def adopted(self, record: Record) -> Record:
-        """As in `Packing`."""
-        return self._bodies.adopted(record)
-
-    def _list(self, data: bytes) -> ListBody:
-        body = ListBody(self._bodies)
-        body.items = self._decode_items(data)
-        return body

@@ -6,15 +6,16 @@ A small body is in memory, and is written whole. A body changes its form at a co
 The segments of a long string (`segments.py`) are noted, kept and dropped like a body in containers.
 
 A record is encoded once, at the end of the turn, however often the turn has set it. A scan encodes it
-earlier. The native core changes records in the cache (`cache.py`) directly, and bodies change in place. So
-the book notes what else the disk has of a record, and compares that with the record when it is written.
+earlier. The native core changes records in the cache (`native/cache.pyx`) directly, and bodies change in
+place. So the book notes what else the disk has of a record, and compares that with the record when it is
+written.
 
     "N" → an upper bound of the numbers of all bodies
 
 Numbers are reserved in blocks, so that not each of them needs a write.
 """
 
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from typing import Any
 
 from trio_dynomite.data.cells import SORTED_SET, Cells, PythonCells
@@ -24,10 +25,11 @@ from trio_dynomite.data.long_string import LongString
 from trio_dynomite.data.opaque import OpaqueBody
 from trio_dynomite.data.record import COUNTS, EXPIRY, STAMP, VALUE, Record, has_body, newest
 from trio_dynomite.errors import UnreadableError
+from trio_dynomite.native.cache import Cache
+from trio_dynomite.native.records import Table
 from trio_dynomite.storage.codec import decode_record, encode_record
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.rocksdb import bodies, segments
-from trio_dynomite.storage.rocksdb.cache import Cache, Owner
 from trio_dynomite.storage.rocksdb.calendar import DiskExpiryIndex, due
 from trio_dynomite.storage.rocksdb.containers import DiskContainers
 from trio_dynomite.storage.rocksdb.deferred import Pair
@@ -80,8 +82,8 @@ class Book:
         calendar: DiskExpiryIndex,
         journal: Journal,
         packing: Packing,
-        make_cache: Callable[[Owner, int], Cache] = Cache,
-        cache_bytes: int = CACHE_BYTES,
+        table: Table,
+        cache_bytes: int,
     ) -> None:
         self._disk, self.journal, self.calendar = disk, journal, calendar
         self.headers = disk.area(RECORDS)
@@ -94,7 +96,8 @@ class Book:
         self.packing, self.packed_max, self.elements_max = packing, disk.tuning.packed_size, ELEMENTS_MAX
         self.notes: dict[bytes, tuple[int, Any]] = {}
         """Of records in the cache: their time in the calendar and their body in containers, if any."""
-        self.cache = make_cache(self, cache_bytes)
+        self.cache = Cache(table, self, cache_bytes)
+        journal.summaries = self.cache.summaries
         self.fetcher = Fetcher(disk, self.headers, self.cache, disk.recent.wanted)
         disk.recent.bytes_max = disk.sparse.bytes_max = cache_bytes // _CELLS_SHARE
         self.replaced: dict[int, Any] | None = None
@@ -107,21 +110,21 @@ class Book:
         self.next_number = self._reserved = 1 if reserved is None else int.from_bytes(reserved)
 
     def stored(self, name: bytes) -> bytes | None:
-        """As in `Owner`."""
+        """Read a header now, for the cache."""
         self.fetcher.wanted.pop(name, None)
         data = self.headers.get(name)
         self.loaded_bytes += len(data or b"")
         return data
 
     def loaded(self, name: bytes, data: bytes) -> Record:
-        """As in `Owner`."""
+        """Decode a record that enters the cache."""
         record = self._decode(name, data)
         if (note := (due(record), _body_in_containers(record))) != _NO_NOTE:
             self.notes[name] = note
         return record
 
     def weight(self, record: Record) -> int:
-        """As in `Owner`."""
+        """Estimate the memory of a record."""
         body = record[COUNTS]
         if type(getattr(body, "containers", None)) is not DiskContainers:
             return _CELLS_WEIGHT if segments_of(record) else weight_of_any(b"", record)

@@ -25,7 +25,7 @@ _AHEAD_MAX = 1024
 """The most elements that are fetched for a use."""
 _AHEAD_BYTES = 16 << 20
 """The most that is fetched for pops."""
-_GUESSED_BYTES = 1 << 20
+_GUESSED_BYTES = 256 << 10
 """Of an element, until one was added or taken."""
 _NEAR_BYTES, _KEY_BYTES = BLOCK_BYTES // 2, 30
 

@@ -31,7 +31,7 @@ from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.data.uses import Uses
 from trio_dynomite.errors import ConfigError, ConfigProblem, NoRoomError, UnreadableError
 from trio_dynomite.model import ENGINES, Capabilities
-from trio_dynomite.native import why_missing
+from trio_dynomite.native.tree import free_garbage
 from trio_dynomite.storage.contract import KEYS_A_STEP, SLOTS
 from trio_dynomite.storage.in_core import BodiesInCore
 from trio_dynomite.storage.listing import Tally
@@ -44,10 +44,9 @@ from trio_dynomite.storage.rocksdb.fetching import Fetcher, Used
 from trio_dynomite.storage.rocksdb.figures import Syncs, figures
 from trio_dynomite.storage.rocksdb.journal import Journal
 from trio_dynomite.storage.rocksdb.opening import ALWAYS, NEVER, Tuning, open_database
-from trio_dynomite.storage.rocksdb.packing import NativePacking, Packing
+from trio_dynomite.storage.rocksdb.packing import Packing
 from trio_dynomite.storage.rocksdb.records import CACHE_BYTES, HEADS, Book, Slot
 from trio_dynomite.storage.rocksdb.upgrade import upgrade_first, upgrade_second
-from trio_dynomite.storage.store import Store
 from trio_dynomite.storage.tombstones import has_garbage
 from trio_dynomite.storage.watched import Recounting
 from trio_dynomite.wording import quoted_text, reason_of
@@ -66,8 +65,8 @@ _FULL = "No space left"
 
 
 @define(repr=False)
-class RocksStore(Store):
-    """The records of one node in a RocksDB. Not safe across threads."""
+class RocksStore(BodiesInCore):
+    """The records of one node in a RocksDB. The core's table is their cache. Not safe across threads."""
 
     capabilities: ClassVar[Capabilities] = ENGINES["rocksdb"]
     disk: Disk = field(kw_only=True)
@@ -111,8 +110,10 @@ class RocksStore(Store):
             self.start = self.start.without(f"RocksDB's log is damaged ({damage})")
         self.expiry_index = self._calendar = DiskExpiryIndex(self.disk)
         self.patches.is_on_disk = True
-        self._book = self._make_book()
-        self._journal = self._book.journal
+        self._make_table()
+        self._journal = Journal(self.disk, self.sums, self.dead, self.with_dead_cells)
+        packing = Packing(self._bodies)
+        self._book = Book(self.disk, self._calendar, self._journal, packing, self._table, self.cache_bytes)
         self._journal.counted = self.records = [Slot(self._book, slot) for slot in range(SLOTS)]
         self._flush_stamp_area = self.disk.area(_FLUSH_STAMPS)
         for key, stamp in self._flush_stamp_area.walk():
@@ -135,10 +136,6 @@ class RocksStore(Store):
         for slot in sorted(short_sums):
             with self.beside_damage():
                 self.set_counted(slot, self.counted(slot))
-
-    def _make_book(self) -> Book:
-        journal = Journal(self.disk, self.sums, self.dead, self.with_dead_cells)
-        return Book(self.disk, self._calendar, journal, Packing(), cache_bytes=self.cache_bytes)
 
     @property
     def fetcher(self) -> Fetcher:
@@ -347,6 +344,7 @@ class RocksStore(Store):
                 if self.disk.is_damaged:
                     self.health.on_unreadable(UnreadableError(self.disk.error))
                 self.health.on_refused()
+        free_garbage()
 
     def is_unstored(self, keys: Sequence[bytes]) -> bool:
         """As in `Store`."""
@@ -465,27 +463,6 @@ class RocksStore(Store):
             self._synced_sequence = self.disk.sequence
 
 
-@define(repr=False)
-class NativeRocksStore(BodiesInCore, RocksStore):
-    """The same with the native core, whose table is the cache."""
-
-    def _make_book(self) -> Book:
-        from trio_dynomite.native.cache import Cache  # compiled, or not
-
-        self._make_table()
-        journal = Journal(self.disk, self.sums, self.dead, self.with_dead_cells)
-        packing, make_cache = NativePacking(self._bodies), partial(Cache, self._table)
-        book = Book(self.disk, self._calendar, journal, packing, make_cache, self.cache_bytes)
-        assert isinstance(book.cache, Cache)
-        journal.summaries = book.cache.summaries
-        return book
-
-    def _end_turn(self) -> None:
-        """Also free a part of the large bodies that were deleted."""
-        super()._end_turn()
-        self._bodies.free_garbage()
-
-
 def open_store(
     path: str,
     slot_of: Callable[[bytes], int],
@@ -495,10 +472,8 @@ def open_store(
     tuning: Tuning | None = None,
     *,
     cache_bytes: int = CACHE_BYTES,
-    has_core: bool = True,
 ) -> RocksStore:
     """Open the store in the directory `path`, or make it. `room` returns the free bytes on the disk.
-    It uses the native core if that is compiled, and `has_core`.
 
     Raises ConfigError if the data is damaged, or of another version or `partitioner`, or the directory cannot
     be used; NoRoomError if the disk is full."""
@@ -516,8 +491,7 @@ def open_store(
         raise _damaged(path, why) from why
     _claim(disk, path, partitioner)
     try:
-        kind = NativeRocksStore if has_core and not why_missing() else RocksStore
-        return kind(slot_of, disk=disk, room=room, reserve=reserve, cache_bytes=cache_bytes)
+        return RocksStore(slot_of, disk=disk, room=room, reserve=reserve, cache_bytes=cache_bytes)
     except Exception as why:
         disk.close()
         raise _damaged(path, why) from why

@@ -11,7 +11,9 @@ from attrs import define
 from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.containers import is_on_disk
 from trio_dynomite.data.record import COUNTS, DIGEST_MASK, VALUE, Record, digest, newest
-from trio_dynomite.storage.contract import hash_of
+from trio_dynomite.native.records import Table
+from trio_dynomite.storage.contract import SLOTS, hash_of
+from trio_dynomite.storage.native_bodies import NativeBodies
 from trio_dynomite.storage.rocksdb.calendar import DiskExpiryIndex, due
 from trio_dynomite.storage.rocksdb.disk import Disk
 from trio_dynomite.storage.rocksdb.journal import Journal
@@ -51,7 +53,7 @@ class _Tally:
 def upgrade_first(disk: Disk) -> None:
     """Write everything that is kept beside the records. The caller marks it as complete."""
     calendar = DiskExpiryIndex(disk)
-    book = Book(disk, calendar, Journal(disk, [], [], set()), Packing())
+    book = Book(disk, calendar, Journal(disk, [], [], set()), Packing(NativeBodies()), Table(SLOTS), 0)
     tallies: dict[int, _Tally] = defaultdict(_Tally)
     number = 0
     for count, (name, data) in enumerate(book.headers.walk(), 1):

@@ -56,8 +56,8 @@ def draw(seed: int) -> tuple[Story, Outcome]:
 def _default_setup(rng: random.Random, seed: int) -> Story:
     nodes, storage = rng.choice(_DEFAULT_NODES), rng.choice(_DEFAULT_STORAGES)
     seeds, settings = _seeds(rng, nodes), _quick_repair(rng)
-    has_core, is_cold = rng.random() < 0.7, rng.random() < 0.2
-    story = Story((), nodes, storage, {}, seeds, settings, seed, has_core, is_cold)
+    uses_core, is_cold = rng.random() < 0.7, rng.random() < 0.2
+    story = Story((), nodes, storage, {}, seeds, settings, seed, uses_core, is_cold)
     return evolve(story, has_limits=True, has_defaults=True)
 
 
@@ -89,8 +89,8 @@ def _setup(rng: random.Random, seed: int) -> Story:
         for rack in racks if rng.random() < 0.5 else ():
             settings |= {f"nodes.{rack}1.tokens": (rng.choice(DIVIDING_TOKENS),)}
             settings |= {f"nodes.{rack}{at}.tokens": (_LAST_TOKEN + 1000 * at,) for at in range(2, 6)}
-    has_core, is_cold = rng.random() < 0.7, rng.random() < 0.1
-    return Story((), nodes, storage, mixed, seeds, settings, seed, has_core, is_cold, has_limits=True)
+    uses_core, is_cold = rng.random() < 0.7, rng.random() < 0.1
+    return Story((), nodes, storage, mixed, seeds, settings, seed, uses_core, is_cold, has_limits=True)
 
 
 @define(eq=False)

@@ -38,6 +38,6 @@ def _failing(story: Story, kind: str) -> Story | None:
 
 def _simpler_setups(story: Story) -> Iterator[dict[str, Any]]:
     usual = Story(())
-    for name in ("racks", "storage", "has_core", "is_cold", "settings", "has_defaults"):
+    for name in ("racks", "storage", "uses_core", "is_cold", "settings", "has_defaults"):
         if getattr(story, name) != getattr(usual, name):
             yield {name: getattr(usual, name)}

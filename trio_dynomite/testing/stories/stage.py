@@ -90,7 +90,7 @@ class Stage:
         """Set up the machines of a story."""
         settings = {**(_DEFAULTS if story.has_defaults else {}), **story.settings}
         cluster = SimCluster(
-            story.nodes, seeds=story.seeds, settings=settings, seed=story.seed, has_core=story.has_core
+            story.nodes, seeds=story.seeds, settings=settings, seed=story.seed, uses_core=story.uses_core
         )
         seeds = None if story.seeds is None else story.seeds.split()
         stage = cls(story, cluster, random.Random(f"clients {story.seed}"), Strangers(cluster, seeds))

@@ -27,7 +27,7 @@ class Story:
     seeds: str | None = None
     settings: Changes = field(factory=dict)
     seed: int = 1
-    has_core: bool = True
+    uses_core: bool = True
     is_cold: bool = False
     """Whether the steps begin before any node has started. The first `settle` then writes the keys."""
     has_limits: bool = False

@@ -171,7 +171,7 @@ def check_homes(seed: int, events: tuple[str, ...] = (), nodes: str = "", level:
     settings = {"consistency.write": QUORUM, "homes.default": "dc1" if has_home else "none"}
     seeds, storage = "a1 x1" if seed % 2 else None, rng.choice(storages)
     cluster = SimCluster.started(
-        nodes, seeds=seeds, storage=storage, settings=settings, seed=seed, has_core=rng.random() < 0.7
+        nodes, seeds=seeds, storage=storage, settings=settings, seed=seed, uses_core=rng.random() < 0.7
     )
     storm = _Storm(cluster, rng, level, "dc1" if has_home else "none")
     cluster.delay(" ".join(storm.side("dc1")), " ".join(storm.side("dc2")), rng.choice([0.002, 0.02, 0.04]))

@@ -22,7 +22,7 @@ class ProxiedStorm(Storm):
             names = self.workload.proxies[datacenter] = [f"{datacenter}-proxy{number}" for number in (1, 2)]
             for name in names:
                 proxy = nodes[name] = SimProxy(simulation, name, simulation.settings, datacenter=datacenter)
-                proxy.skew_ms, proxy.has_core = self.rng.randint(-300, 300), self.rng.random() < 0.7
+                proxy.skew_ms, proxy.uses_core = self.rng.randint(-300, 300), self.rng.random() < 0.7
                 proxy.start()
         simulation.run_for(0.5)
 

@@ -56,7 +56,7 @@ class MovingSearchStorm(_Searching, MovingStorm):
 
     def _start(self) -> None:
         for node in self.simulation.nodes.values():
-            node.has_core = self.rng.random() < 0.6
+            node.uses_core = self.rng.random() < 0.6
         if self.seed % 4 == 1:
             self.simulation.give_slow_disks()
         super()._start()

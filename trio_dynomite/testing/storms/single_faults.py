@@ -232,7 +232,7 @@ def check_single_fault(
     settings = {"consistency.read": level, "consistency.write": level, "homes.default": home}
     seeds = "a1 b1 c1" if (seed % 2 and fault != "join") or fault == "remove" else None
     cluster = SimCluster.started(
-        nodes, seeds=seeds, storage=storage, settings=settings, seed=seed, has_core=rng.random() < 0.7
+        nodes, seeds=seeds, storage=storage, settings=settings, seed=seed, uses_core=rng.random() < 0.7
     )
     load, (victim, other) = _Load(cluster, rng), rng.sample(cluster.nodes, 2)
     if home is not None:

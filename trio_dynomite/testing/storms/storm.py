@@ -70,7 +70,7 @@ class Storm:
         cores = random.Random(f"cores {self.seed}")
         share = cores.choice(_CORE_SHARES)
         for node in self.simulation.nodes.values():
-            node.has_core = cores.random() < share
+            node.uses_core = cores.random() < share
         self.is_partial = (self.seed + self.seed // len(layouts)) % 2 == 1
         self.workload = Workload(self.simulation, random.Random(f"load {self.seed}"), self.form)
 

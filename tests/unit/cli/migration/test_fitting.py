@@ -8,12 +8,10 @@ import pytest
 from tests.unit.cli.migration.test_large import made
 from trio_dynomite.cli.migration.entries import Entry
 from trio_dynomite.cli.migration.fitting import Fit
-from trio_dynomite.native import why_missing
 from trio_dynomite.testing.sim_cluster import SimCluster
 
 NOISE, ZEROS = Random(1).randbytes(100_000), bytes(100_000)
 PIECE = 10_000
-CORE = "Python" if why_missing() else "native"
 
 
 def node(name: str, **more: object) -> dict[str, str]:
@@ -90,7 +88,7 @@ def test_keys_weigh_what_the_node_counts(words: str, count: int) -> None:
     used = int(re.findall(r"used_memory_keys:(\d+)", str(cluster.ask("a1", "INFO memory")))[0])
 
     def is_refused(limit: float) -> bool:
-        fit = Fit([node("a1", maxmemory=int(limit), trio_dynomite_core=CORE)], [0], 1 << 20)
+        fit = Fit([node("a1", maxmemory=int(limit))], [0], 1 << 20)
         return bool(fit.add(entries) or fit.why_no_room())
 
     assert (is_refused(3 * used), is_refused(3 * used * 0.9)) == (False, True)

@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 from tests.unit.cluster.hints.log_subject import effects, flush, queue
 from trio_dynomite.cluster.hints.queue import HintBudget, HintQueue
 from trio_dynomite.data.effect import CELLS, EXPIRE, GONE, PUT, TALLY
-from trio_dynomite.native import compiled
+from trio_dynomite.native.effects import Effects
 
 ENTRY = 100 + 1
 
@@ -202,7 +202,7 @@ def test_a_large_collection_is_sent_whole_if_many_elements_were_missed() -> None
 
 
 def test_hints_leave_no_second_copy_of_the_values_in_a_batch() -> None:
-    batch = compiled("effects", "Effects", list)()
+    batch = Effects()
     batch.extend([PUT, 0, b"a", 1, bytes(1 << 20), 0])
     tracemalloc.start()
     try:

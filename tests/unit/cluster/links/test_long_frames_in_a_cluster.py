@@ -13,7 +13,6 @@ from trio_dynomite.commands.dump.dump import decode, payload_of, put_loaded
 from trio_dynomite.config.settings import Repair, Timeouts
 from trio_dynomite.data.built import Built
 from trio_dynomite.model import Level
-from trio_dynomite.native import why_missing
 from trio_dynomite.testing.connection import Connection
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
@@ -21,7 +20,6 @@ from trio_dynomite.testing.simulation import Simulation
 pytestmark = [
     pytest.mark.slow,
     pytest.mark.usefixtures("few_slots"),
-    pytest.mark.skipif(bool(why_missing()), reason="needs the native core"),
 ]
 KINDS = ("hash", "set", "zset", "list", "stream")
 
@@ -46,7 +44,7 @@ def started(*datacenters: list[int], repair_s: float = 0, on_disk: bool = False)
     settings = layout(*datacenters, repair=Repair(interval=repair_s))
     simulation = Simulation(evolve(settings, timeouts=Timeouts(request=10.0)), seed=1)
     for node in simulation.nodes.values():
-        node.has_core = True
+        node.uses_core = True
     if on_disk:
         simulation.give_slow_disks()
     simulation.start()

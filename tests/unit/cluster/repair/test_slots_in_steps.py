@@ -53,9 +53,9 @@ def sizes(monkeypatch: pytest.MonkeyPatch) -> Iterator[list[int]]:
     """The numbers of keys whose digests were computed together."""
     found, digests_of = list[int](), comparison.digests_of  # type: ignore[attr-defined]
 
-    def counting(totals: Any, *, is_mixed: bool = True) -> list[int]:
+    def counting(totals: Any) -> list[int]:
         found.append(len(totals))
-        return digests_of(totals, is_mixed=is_mixed)
+        return digests_of(totals)
 
     monkeypatch.setattr(comparison, "digests_of", counting)
     yield found

@@ -4,14 +4,10 @@ from collections.abc import Callable
 
 import pytest
 
-from trio_dynomite.cluster.repair.anti_entropy import AntiEntropy
-from trio_dynomite.data.digests import SUM_MASK
 from trio_dynomite.data.effect import CELLS, PUT, WHOLE, Flat
-from trio_dynomite.data.record import DIGEST_MASK
 from trio_dynomite.data.stamp import COUNTER_BITS, NODE_BITS
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.arrays import elements
-from trio_dynomite.protocol.frames import Condition
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.sim_node import SimNode
 from trio_dynomite.testing.simulation import Simulation
@@ -33,7 +29,7 @@ STALE, *OTHERS = "d1r1n1", "d1r2n1", "d1r3n1"
 def a_cluster(engine: str = "core") -> Simulation:
     simulation = Simulation(layout([1, 1, 1]), seed=3)
     for node in simulation.nodes.values():
-        node.has_core = engine == "core"
+        node.uses_core = engine == "core"
     if engine == "server":
         simulation.give_servers()
     simulation.start()
@@ -94,25 +90,6 @@ def test_a_missed_write_with_an_equal_truncated_digest_is_found(way: Way, engine
     assert simulation.ask(STALE, Level.DC_ONE, *TYPES[type_][2]) == NEW
 
 
-@pytest.mark.parametrize("way", [sync, compare])
-def test_peers_that_still_recompute_their_sums_are_compared_by_truncated_digests(
-    way: Way, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """They miss the write, which also shows that the test above needs mixed digests. They see any other."""
-    simulation = a_cluster()
-    monkeypatch.setattr(AntiEntropy, "_complete_sums", lambda self: None)
-    for node in simulation.nodes.values():
-        node.coordinator.own.flags |= Condition.SHORT_SUMS
-    simulation.run_for(1.0)
-    miss_a_write(simulation, "string")
-    way(simulation, "string")
-    assert simulation.ask(STALE, Level.DC_ONE, b"GET", KEY) == OLD
-
-    write(simulation, OTHERS, "string", b"new", a_while_ago(simulation) + BLIND + 1)
-    way(simulation, "string")
-    assert simulation.ask(STALE, Level.DC_ONE, b"GET", KEY) == NEW
-
-
 @pytest.mark.parametrize("type_", TYPES)
 @pytest.mark.parametrize("distance", [BLIND // 2, BLIND])
 def test_watch_sees_a_write_with_an_equal_truncated_digest(type_: str, distance: int) -> None:
@@ -128,31 +105,3 @@ def test_watch_sees_a_write_with_an_equal_truncated_digest(type_: str, distance:
     simulation.run_for(0.1)
 
     assert replies == [b"*-1\r\n"]
-
-
-def test_node_with_truncated_digests_serves_first_and_recomputes_them_later() -> None:
-    simulation = Simulation(layout([1, 1, 1]), seed=3)
-    simulation.give_disks()
-    simulation.start()
-    for number in range(50):
-        simulation.ask(STALE, Level.DC_QUORUM, b"SET", b"key:%d" % number, b"v")
-    miss_a_write(simulation, "string")
-    node, store = simulation.nodes[STALE], simulation.nodes[STALE].coordinator.store
-    simulation.crash(STALE)
-    store.short_sums.update(store.filled(range(len(store.sums))))
-    for slot in store.short_sums:
-        store.sums[slot] &= DIGEST_MASK
-
-    simulation.restart(STALE)
-    simulation.run_for(3.0)
-    compare(simulation, "string")
-
-    events = [note for note in simulation.notes if f" {STALE} " in note]
-    served = max(at for at, note in enumerate(events) if "node.state" in note and "NORMAL" in note)
-    assert [note for note in events[served:] if "digest.upgraded" in note]
-    assert not store.short_sums
-    assert not node.coordinator.repair.drifted
-    assert [total & SUM_MASK for total in store.sums] == [
-        total & SUM_MASK for total in simulation.nodes[OTHERS[0]].coordinator.store.sums
-    ]
-    assert simulation.ask(STALE, Level.DC_ONE, b"GET", KEY) == NEW

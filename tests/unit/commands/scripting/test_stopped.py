@@ -7,7 +7,6 @@ from collections.abc import Iterator
 import pytest
 
 from tests.conformance.native_subject import NativeSubject, heard
-from trio_dynomite.native import why_missing
 
 FOR_EVER = "while true do redis.call('INCR', KEYS[1]) end"
 NO_MEMORY = "return string.rep('x', 1e7)"
@@ -35,8 +34,6 @@ def ask(subject: NativeSubject, wire: socket.socket, *words: str) -> bytes:
 
 @pytest.fixture(params=[True, False], ids=["native core", "Python"])
 def subject(request: pytest.FixtureRequest) -> Iterator[NativeSubject]:
-    if request.param and why_missing():
-        pytest.skip(f"no native core: {why_missing()}")
     subject = NativeSubject(request.param)
     subject.server.scripts.time_max_s = 0.05
     yield subject

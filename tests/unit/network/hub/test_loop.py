@@ -9,11 +9,8 @@ import pytest
 from tests.conformance.native_subject import NativeSubject, asked, encoded, heard
 from tests.unit.network.hub.lines import Handler, Line
 from trio_dynomite.model import Level
-from trio_dynomite.native import why_missing
 from trio_dynomite.network.hub.channel import Channel
 from trio_dynomite.network.hub.clock import both_clocks
-
-pytestmark = pytest.mark.skipif(why_missing() is not None, reason=f"no native core: {why_missing()}")
 
 
 class Node(NativeSubject):

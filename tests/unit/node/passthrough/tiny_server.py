@@ -40,7 +40,7 @@ class TinyServer:
     _life: int = 0
     _has_requests: bool = False
 
-    def open_store(self, partitioner: Partitioner, *, has_core: bool = True) -> PassthroughStore:
+    def open_store(self, partitioner: Partitioner) -> PassthroughStore:
         """A life begins, with nothing."""
         self._life += 1
         self.held.clear()

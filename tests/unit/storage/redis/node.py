@@ -20,10 +20,10 @@ from trio_dynomite.storage.expiry import expire
 from trio_dynomite.storage.memory import MemoryStore
 from trio_dynomite.storage.native_keyspace import keyspace_class
 from trio_dynomite.storage.redis.driver import RedisDriver
-from trio_dynomite.storage.remote.in_core import listed_store_class
+from trio_dynomite.storage.remote.listed import ListedStore
+from trio_dynomite.topology.partitioner import make
 from trio_dynomite.storage.remote.store import RemoteStore
 from trio_dynomite.storage.store import Store
-from trio_dynomite.topology.partitioner import make
 
 SLOT_OF = make("slots", "{}").slot
 NOW = 7_258_118_400_000
@@ -98,8 +98,8 @@ class RemoteNode(Node):
         super().__init__(number, now_ms)
 
     def make_store(self) -> RemoteStore:
-        driver, make = RedisDriver(SLOT_OF), listed_store_class()
-        store = make(SLOT_OF, driver=driver, cache_bytes=self.cache_bytes, now_ms=lambda: self.now_ms)
+        driver = RedisDriver(SLOT_OF)
+        store = ListedStore(SLOT_OF, driver=driver, cache_bytes=self.cache_bytes, now_ms=lambda: self.now_ms)
         store.connection = self.wire
         return store
 

@@ -9,7 +9,6 @@ from attrs import define, field
 
 from trio_dynomite.data.effect import pack_record
 from trio_dynomite.data.record import Record
-from trio_dynomite.storage.remote.in_core import listed_store_class
 from trio_dynomite.storage.remote.listed import ListedStore
 from trio_dynomite.storage.servers.pipe import LOST
 from trio_dynomite.testing.network import Timeline
@@ -52,17 +51,13 @@ class Server:
             self.asked.popleft()[1](LOST)
 
 
-def connected(
-    server: SimServer | None = None, cache_bytes: int = 1 << 20, *, has_core: bool = False
-) -> tuple[ListedStore, Server]:
+def connected(server: SimServer | None = None, cache_bytes: int = 1 << 20) -> tuple[ListedStore, Server]:
     """A store that has begun, and its server."""
     held = server or SimServer(Timeline(random.Random(1)), random.Random(1))
     held.now_ms, held._slot_of = lambda: NOW_MS, redis_slot
     connection = Server(held)
     driver = SimListingDriver(redis_slot, bundle_max=3)  # so that a turn needs several bundles
-    store = listed_store_class(has_core=has_core)(
-        redis_slot, driver=driver, cache_bytes=cache_bytes, now_ms=lambda: NOW_MS
-    )
+    store = ListedStore(redis_slot, driver=driver, cache_bytes=cache_bytes, now_ms=lambda: NOW_MS)
     store.connection = connection
     begun: list[bool] = []
     store.begin(lambda: begun.append(True))

@@ -33,13 +33,13 @@ WRITES = [
 class History(Node):
     """A node whose cache has room for few keys, and its server."""
 
-    def __init__(self, seed, has_core):
-        self.rng, self.has_core, self.now_s = Random(seed), has_core, 0.0
+    def __init__(self, seed):
+        self.rng, self.now_s = Random(seed), 0.0
         super().__init__(now_ms=NOW_MS)
         self.like, self.sent = Node(now_ms=NOW_MS), 0
 
     def make_store(self):
-        store, self.server = connected(cache_bytes=self.rng.choice([300, 1 << 20]), has_core=self.has_core)
+        store, self.server = connected(cache_bytes=self.rng.choice([300, 1 << 20]))
         return store
 
     def write(self):
@@ -113,10 +113,9 @@ def figures_of(store):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("has_core", [True, False], ids=["core", "Python"])
-def test_server_has_all_confirmed_writes_and_correct_counts(has_core):
+def test_server_has_all_confirmed_writes_and_correct_counts():
     for seed in range(int(300 * TIMES)):
-        node = History(seed, has_core)
+        node = History(seed)
         steps = [node.write] * 8 + [node.answer, node.commit] * 4
         rare = [node.fill_or_empty, node.lock, node.list_a_slot, node.flush_both]
         steps += [node.recover, *node.rng.sample(rare, node.rng.randint(0, len(rare)))]

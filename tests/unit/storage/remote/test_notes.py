@@ -45,10 +45,9 @@ def test_flush_timestamp_is_stored_before_the_keys_of_a_slot_are_deleted() -> No
 
 
 @pytest.mark.sampled
-@pytest.mark.parametrize("has_core", [False, True])
 @pytest.mark.parametrize("count", [1, 3, 7])
-def test_gc_horizon_is_stored_with_the_last_writes_of_its_commit(count: int, has_core: bool) -> None:
-    store, server = connected(has_core=has_core)
+def test_gc_horizon_is_stored_with_the_last_writes_of_its_commit(count: int) -> None:
+    store, server = connected()
     keys = [b"{key}%d" % number for number in range(count)]
     fetch(store, server, *keys)
     store.set_horizon(SLOT, horizon_at(1))

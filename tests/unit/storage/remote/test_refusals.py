@@ -240,7 +240,7 @@ def test_key_listing_includes_writes_that_a_full_server_refused() -> None:
 
 
 def test_commit_on_a_full_server_keeps_each_refused_key_pending_once() -> None:
-    store, server = connected(has_core=True)
+    store, server = connected()
     server.held.space.fill()
     keys = [b"key:%d" % number for number in range(5)]
     for key in keys:

@@ -42,9 +42,8 @@ def test_waiting_client_request_runs_after_the_fetch_callbacks_of_its_key() -> N
     assert ran == ["SET", "INCR", "GET"]
 
 
-@pytest.mark.parametrize("has_core", [False, True])
-def test_purged_key_leaves_the_expiry_index(has_core: bool) -> None:
-    store, server = connected(has_core=has_core)
+def test_purged_key_leaves_the_expiry_index() -> None:
+    store, server = connected()
     fetch(store, server, KEY)
     store.put(SLOT, KEY, STAMP, b"1", NOW_MS + 10**9)
     assert len(store.expiry_index) == 1
@@ -53,10 +52,9 @@ def test_purged_key_leaves_the_expiry_index(has_core: bool) -> None:
     assert len(store.expiry_index) == 0
 
 
-@pytest.mark.parametrize("has_core", [False, True])
-def test_writers_wait_while_the_server_is_far_behind(has_core: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_writers_wait_while_the_server_is_far_behind(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(batched, "UNANSWERED_MAX", 4500)
-    store, server = connected(has_core=has_core)
+    store, server = connected()
     keys, released = [b"%d" % number for number in range(5)], []
     fetch(store, server, *keys)
     for key in keys:
@@ -380,12 +378,11 @@ def test_several_keys_are_locked_together() -> None:
     assert store.missing([KEY, b"other"]) == []
 
 
-@pytest.mark.parametrize("has_core", [False, True])
 @pytest.mark.parametrize("write", [(b"SET",), (b"HSET", b"field"), (b"RPUSH",)])
 @pytest.mark.usefixtures("few_slots")
-def test_new_keys_count_for_the_cache_with_their_values(has_core: bool, write: tuple[bytes, ...]) -> None:
+def test_new_keys_count_for_the_cache_with_their_values(write: tuple[bytes, ...]) -> None:
     node, keys = Node(now_ms=NOW_MS), [b"%d" % number for number in range(30)]
-    store, server = connected(cache_bytes=100_000, has_core=has_core)
+    store, server = connected(cache_bytes=100_000)
     node.store = node.ks.store = store
     for key in keys:
         fetch(store, server, key)

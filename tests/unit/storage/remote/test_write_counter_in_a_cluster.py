@@ -16,11 +16,11 @@ KEYS = [b"k%d" % number for number in range(20)]
 OK, ADDED = b"+OK\r\n", b":1\r\n"
 
 
-def started(racks: int = 3, *, has_core: bool = True) -> Simulation:
+def started(racks: int = 3, *, uses_core: bool = True) -> Simulation:
     simulation = Simulation(layout([1] * racks), seed=1)
     simulation.give_servers()
     for node in simulation.nodes.values():
-        node.directory, node.has_core = SimDirectory(), has_core
+        node.directory, node.uses_core = SimDirectory(), uses_core
     simulation.start()
     return simulation
 
@@ -31,21 +31,21 @@ def write(simulation: Simulation, value: bytes) -> set[bytes]:
 
 def restart_under_writes() -> None:
     """The peers change their identities while a key waits for the reply to its last change."""
-    simulation, replies = started(has_core=False), list[bytes]()  # keys in the core's table do not wait
+    simulation, replies = started(), list[bytes]()
     simulation.run_for(5.0)
     simulation.crash(C)
     simulation.run_for(2.0)
-    assert simulation.ask(A, Level.DC_QUORUM, b"SADD", b"set", b"cached") == ADDED
+    assert simulation.ask(A, Level.DC_QUORUM, b"RPUSH", b"list", b"cached") == b":1\r\n"
 
     for name in (A, B):
         simulation.nodes[name].server.pause(0.3)
     for member in (b"sent", b"waits"):
-        simulation.call(A, Level.DC_QUORUM, [b"SADD", b"set", member], replies.append)
+        simulation.call(A, Level.DC_QUORUM, [b"RPUSH", b"list", member], replies.append)
         simulation.run_for(0.01)
     simulation.restart(C)
     simulation.run_for(2.0)
 
-    assert replies == [ADDED, ADDED]
+    assert replies == [b":2\r\n", b":3\r\n"]
     assert all(node.is_serving for node in simulation.nodes.values())
     assert write(simulation, b"v") == {OK}
 

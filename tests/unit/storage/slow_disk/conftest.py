@@ -23,7 +23,7 @@ def _small_and_closed(few_slots: None, closed_slow_disks: None) -> None:
 
 
 @pytest.fixture(params=[True, False], ids=["core", "python"])
-def has_core(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> bool:
+def uses_core(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> bool:
     for name, value in {"_CACHES": [1 << 20], "_READS_S": [READ_S], "_AT_HAND": 0, "_FAILS": 0}.items():
         monkeypatch.setattr(slow_disk, name, value)
     monkeypatch.setattr(slow_disk, "_CONGESTS", 0)

@@ -13,10 +13,10 @@ HOME, READ_S = "d1r1n1", 0.05
 DAMAGED = "cannot read some keys from its disk"
 
 
-def a_cluster(racks: list[int], has_core: bool) -> Simulation:
+def a_cluster(racks: list[int], uses_core: bool) -> Simulation:
     simulation = Simulation(layout(racks, repair=Repair(interval=0)), seed=1)
     for node in simulation.nodes.values():
-        node.has_core = has_core
+        node.uses_core = uses_core
     simulation.give_slow_disks()
     simulation.start()
     return simulation

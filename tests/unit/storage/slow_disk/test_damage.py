@@ -47,9 +47,9 @@ def troubles(simulation: Simulation) -> set[str]:
 
 
 def test_an_unreadable_record_fails_only_its_requests(
-    has_core: bool, monkeypatch: pytest.MonkeyPatch
+    uses_core: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    simulation = a_cluster([1], has_core)
+    simulation = a_cluster([1], uses_core)
     make_unreadable(monkeypatch, store_of(simulation), b"bad")
 
     replies = sent(simulation, "INCR n", "GET bad", "MGET n bad", "SET bad 1", "INCR n")
@@ -63,9 +63,9 @@ def test_an_unreadable_record_fails_only_its_requests(
 @pytest.mark.parametrize("level", [Level.DC_QUORUM, Level.DC_SAFE_QUORUM])
 @pytest.mark.parametrize("words", ["GET {}", "SET {} 1", "DEL {}", "EXPIRE {} 9", "EVAL return(1) 1 {}"])
 def test_a_primary_survives_the_comparison_of_its_unreadable_record(
-    has_core: bool, monkeypatch: pytest.MonkeyPatch, level: Level, words: str
+    uses_core: bool, monkeypatch: pytest.MonkeyPatch, level: Level, words: str
 ) -> None:
-    simulation = a_cluster([1, 1, 1], has_core)
+    simulation = a_cluster([1, 1, 1], uses_core)
     key = key_of_home(simulation)
     make_unreadable(monkeypatch, store_of(simulation), key.encode())
 
@@ -78,10 +78,10 @@ def test_a_primary_survives_the_comparison_of_its_unreadable_record(
 
 @pytest.mark.sampled
 def test_quorum_read_succeeds_although_one_replica_cannot_read_the_record(
-    has_core: bool, monkeypatch: pytest.MonkeyPatch
+    uses_core: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     for damaged in ("d1r2n1", "d1r3n1"):
-        simulation = a_cluster([1, 1, 1], has_core)
+        simulation = a_cluster([1, 1, 1], uses_core)
         key = key_of_home(simulation)
         sent(simulation, f"SET {key} v", level=Level.DC_QUORUM)
         simulation.run_for(1)
@@ -102,7 +102,7 @@ def test_key_listing_fails_at_a_damaged_block_and_the_node_goes_on(
     words: str, waits: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(slow_disk, "_WAITS", waits)
-    simulation = a_cluster([1], has_core=True)
+    simulation = a_cluster([1], uses_core=True)
     sent(simulation, "SET {b}k v", "SELECT 1", "SET k v")
     simulation.run_for(0.3)
     monkeypatch.setattr(Disk, "chunk", Mock(side_effect=UnreadableError("Corruption")))
@@ -127,7 +127,7 @@ def test_peer_frame_that_hits_disk_damage_after_a_fetch_closes_the_connection() 
 
 def test_disk_damage_while_merging_synced_records_stops_the_node() -> None:
     """A handler's exception only closes its connection, and the sync would wait for ever."""
-    simulation = a_cluster([1, 1], has_core=True)
+    simulation = a_cluster([1, 1], uses_core=True)
     coordinator = simulation.nodes[HOME].coordinator
     link = coordinator.roster.peers["d1r2n1"].link
     assert link is not None
@@ -143,9 +143,9 @@ def test_disk_damage_while_merging_synced_records_stops_the_node() -> None:
     "words", ["LPOP {0}list 15", "SMOVE {0}small {0}set new", "MSETNX {0}ok 1 {0}list 2"]
 )
 def test_a_write_that_damage_interrupts_is_neither_stored_nor_sent(
-    has_core: bool, monkeypatch: pytest.MonkeyPatch, words: str
+    uses_core: bool, monkeypatch: pytest.MonkeyPatch, words: str
 ) -> None:
-    simulation = a_cluster([1, 1, 1], has_core)
+    simulation = a_cluster([1, 1, 1], uses_core)
     tag, many = "{" + key_of_home(simulation) + "}", " ".join(map(str, range(300)))
     fill = f"RPUSH {tag}list {many}", f"SADD {tag}set {many}", f"SADD {tag}small new"
     sent(simulation, *fill, level=Level.DC_QUORUM)
@@ -174,10 +174,10 @@ def test_a_write_that_damage_interrupts_is_neither_stored_nor_sent(
 
 
 def test_replica_stops_if_disk_damage_prevents_merging_a_write(
-    has_core: bool, monkeypatch: pytest.MonkeyPatch
+    uses_core: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Otherwise it would get the hint again and again, and acknowledge nothing behind it."""
-    simulation = a_cluster([1, 1, 1], has_core)
+    simulation = a_cluster([1, 1, 1], uses_core)
     key, replica = key_of_home(simulation), store_of(simulation, "d1r2n1")
     make_unreadable(monkeypatch, replica, key.encode())
 
@@ -189,7 +189,7 @@ def test_replica_stops_if_disk_damage_prevents_merging_a_write(
 
 
 def test_expiry_continues_past_a_damaged_block_of_the_expiry_index(monkeypatch: pytest.MonkeyPatch) -> None:
-    simulation = a_cluster([1], has_core=True)
+    simulation = a_cluster([1], uses_core=True)
     sent(simulation, "SET early v PX 500", "SET late v PX 2000")
     simulation.run_for(0.3)
     store, chunk = store_of(simulation), Disk.chunk
@@ -207,7 +207,7 @@ def test_expiry_continues_past_a_damaged_block_of_the_expiry_index(monkeypatch: 
 
 
 def test_a_node_whose_compaction_meets_damage_stops_writing() -> None:
-    simulation = a_cluster([1], has_core=True)
+    simulation = a_cluster([1], uses_core=True)
     disk = store_of(simulation).disk
     disk.error = "Corruption: block checksum mismatch"
 
@@ -223,11 +223,11 @@ def test_a_node_whose_compaction_meets_damage_stops_writing() -> None:
 @pytest.mark.parametrize("damaged", [0, 1], ids=["asking", "answering"])
 @pytest.mark.parametrize("work", ["repair", "sync"])
 def test_replica_comparison_is_aborted_when_it_hits_disk_damage_after_a_fetch(
-    has_core: bool, monkeypatch: pytest.MonkeyPatch, work: str, damaged: int
+    uses_core: bool, monkeypatch: pytest.MonkeyPatch, work: str, damaged: int
 ) -> None:
     monkeypatch.setattr(slow_disk, "_WAITS", 1)
     monkeypatch.setattr(Verifier, "step", lambda verifier, now_s: None)
-    simulation = a_cluster([1, 1], has_core)
+    simulation = a_cluster([1, 1], uses_core)
     sent(simulation, *[f"SET {{t}}{number} v" for number in range(5)], level=Level.DC_QUORUM)
     simulation.run_for(1)
     here, there = (node.coordinator for node in simulation.nodes.values())

@@ -14,8 +14,8 @@ from trio_dynomite.testing import slow_disk
 from trio_dynomite.testing.connection import Connection
 
 
-def test_pipeline_on_uncached_keys_waits_for_one_disk_read_while_others_are_served(has_core: bool) -> None:
-    simulation = a_cluster([1], has_core)
+def test_pipeline_on_uncached_keys_waits_for_one_disk_read_while_others_are_served(uses_core: bool) -> None:
+    simulation = a_cluster([1], uses_core)
     sent(simulation, "MSET a 1 b 2 hot 3", "HSET h f 4")
     simulation.run_for(0.2)
     store_of(simulation)._book.forget()
@@ -33,9 +33,9 @@ def test_pipeline_on_uncached_keys_waits_for_one_disk_read_while_others_are_serv
 
 @pytest.mark.parametrize(("words", "expected"), [("SET k new", b"new"), ("DEL k", None), ("FLUSHALL", None)])
 def test_prefetched_record_is_discarded_if_a_write_came_during_the_read(
-    has_core: bool, words: str, expected: Any
+    uses_core: bool, words: str, expected: Any
 ) -> None:
-    simulation = a_cluster([1], has_core)
+    simulation = a_cluster([1], uses_core)
     simulation.ask(HOME, Level.DC_ONE, b"SET", b"k", b"old")
     store_of(simulation)._book.forget()
     replies = sent(simulation, "GET k")
@@ -49,10 +49,10 @@ def test_prefetched_record_is_discarded_if_a_write_came_during_the_read(
 
 
 def test_key_named_twice_is_not_prefetched_once_it_is_in_memory(
-    has_core: bool, monkeypatch: pytest.MonkeyPatch
+    uses_core: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The fetch would not notice a write to the record in memory."""
-    simulation = a_cluster([1], has_core)
+    simulation = a_cluster([1], uses_core)
     simulation.ask(HOME, Level.DC_ONE, b"SET", b"k", b"old")
     store = store_of(simulation)
     store._book.forget()
@@ -67,9 +67,11 @@ def test_key_named_twice_is_not_prefetched_once_it_is_in_memory(
     assert simulation.ask(HOME, Level.DC_ONE, b"GET", b"k") == b"$3\r\nnew\r\n"
 
 
-@pytest.mark.parametrize(("size", "fetched"), [(100, 100), (300_000, 64)])
-def test_only_the_first_of_many_large_records_are_prefetched(has_core: bool, size: int, fetched: int) -> None:
-    simulation, keys = a_cluster([1], has_core), [b"%d" % number for number in range(100)]
+@pytest.mark.parametrize(("size", "fetched"), [(100, 100), (300_000, 55)])
+def test_only_the_first_of_many_large_records_are_prefetched(
+    uses_core: bool, size: int, fetched: int
+) -> None:
+    simulation, keys = a_cluster([1], uses_core), [b"%d" % number for number in range(100)]
     for key in keys:
         simulation.ask(HOME, Level.DC_ONE, b"SET", key, b"x" * size)
     store = store_of(simulation)
@@ -114,9 +116,9 @@ ON_ELEMENTS: dict[str, Any] = {
 @pytest.mark.parametrize("racks", [[1], [1, 1, 1]], ids=["alone", "replicated"])
 @pytest.mark.parametrize("form", ["singly", "pipeline", "transaction", "numbered"])
 def test_elements_named_in_commands_are_prefetched_off_the_event_loop(
-    has_core: bool, waited_for: list[bytes], racks: list[int], form: str
+    uses_core: bool, waited_for: list[bytes], racks: list[int], form: str
 ) -> None:
-    simulation, select = a_cluster(racks, has_core), f"SELECT {int(form == 'numbered')}"
+    simulation, select = a_cluster(racks, uses_core), f"SELECT {int(form == 'numbered')}"
     primary = simulation.nodes[HOME].coordinator.table.of_key(b"{t}").primary_name
     entrance = next((name for name in simulation.nodes if name != primary), HOME)
     connection = Connection.open(simulation.nodes[entrance], Level.DC_QUORUM)
@@ -141,9 +143,9 @@ def test_elements_named_in_commands_are_prefetched_off_the_event_loop(
 
 @pytest.mark.parametrize(("words", "expected"), [("HSET {t}h 1 new", b"new"), ("HDEL {t}h 1", None)])
 def test_prefetched_hash_field_is_discarded_if_a_write_came_during_the_read(
-    has_core: bool, words: str, expected: Any
+    uses_core: bool, words: str, expected: Any
 ) -> None:
-    simulation = a_cluster([1], has_core)
+    simulation = a_cluster([1], uses_core)
     fill_large(simulation)
     replies = sent(simulation, "HGET {t}h 1")
     simulation.run_for(1.2 * READ_S)
@@ -155,8 +157,8 @@ def test_prefetched_hash_field_is_discarded_if_a_write_came_during_the_read(
     assert replies == [expected]
 
 
-def test_a_pipeline_on_many_large_hashes_reads_each_key_once(has_core: bool) -> None:
-    simulation, keys = a_cluster([1], has_core), [f"h{number}" for number in range(200)]
+def test_a_pipeline_on_many_large_hashes_reads_each_key_once(uses_core: bool) -> None:
+    simulation, keys = a_cluster([1], uses_core), [f"h{number}" for number in range(200)]
     sent(simulation, *[f"HSET {key} long {'v' * 200} short old" for key in keys])
     simulation.run_for(1)
     store = store_of(simulation)
@@ -172,9 +174,9 @@ def test_a_pipeline_on_many_large_hashes_reads_each_key_once(has_core: bool) -> 
 
 @pytest.mark.parametrize(("read_s", "clients", "most"), [(0.001, 10, 1), (0.001, 50, 3), (0.02, 50, 1)])
 def test_disk_reads_of_many_clients_are_batched_unless_reads_are_slow(
-    has_core: bool, monkeypatch: pytest.MonkeyPatch, read_s: float, clients: int, most: int
+    uses_core: bool, monkeypatch: pytest.MonkeyPatch, read_s: float, clients: int, most: int
 ) -> None:
-    simulation, sizes, read = a_cluster([1], has_core), list[int](), slow_disk.SlowDisk.read
+    simulation, sizes, read = a_cluster([1], uses_core), list[int](), slow_disk.SlowDisk.read
     fetcher = store_of(simulation).fetcher
     fetcher._read_s, fetcher._batch_size = read_s, 1
 
@@ -191,9 +193,9 @@ def test_disk_reads_of_many_clients_are_batched_unless_reads_are_slow(
 
 
 def test_concurrent_lpops_wait_for_the_disk_together_while_others_are_served(
-    has_core: bool, waited_for: list[bytes]
+    uses_core: bool, waited_for: list[bytes]
 ) -> None:
-    simulation = a_cluster([1], has_core)
+    simulation = a_cluster([1], uses_core)
     fill_large(simulation)
     waited_for.clear()
 
@@ -207,8 +209,10 @@ def test_concurrent_lpops_wait_for_the_disk_together_while_others_are_served(
     assert (sorted([int(one) for (one,) in popped]), waited_for) == ([*range(20)], [])
 
 
-def test_pops_that_wait_together_fetch_few_long_jobs(has_core: bool, monkeypatch: pytest.MonkeyPatch) -> None:
-    simulation, job = a_cluster([1], has_core), "j" * (1 << 20)
+def test_pops_that_wait_together_fetch_few_long_jobs(
+    uses_core: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    simulation, job = a_cluster([1], uses_core), "j" * (1 << 20)
     sent(simulation, *[f"RPUSH q {job}"] * 40)
     simulation.run_for(2)
     monkeypatch.setattr(slow_disk, "_AT_HAND", 0)
@@ -222,9 +226,9 @@ def test_pops_that_wait_together_fetch_few_long_jobs(has_core: bool, monkeypatch
 
 
 def test_a_queue_of_long_jobs_is_not_read_whole_when_it_gets_short(
-    has_core: bool, monkeypatch: pytest.MonkeyPatch
+    uses_core: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    simulation, job = a_cluster([1], has_core), "j" * (1 << 20)
+    simulation, job = a_cluster([1], uses_core), "j" * (1 << 20)
     sent(simulation, *["RPUSH q short"] * 200, *[f"RPUSH q {job}"] * 30)
     simulation.run_for(2)
     monkeypatch.setattr(ListBody, "on", lambda body, containers: pytest.fail("it was copied"))
@@ -236,9 +240,9 @@ def test_a_queue_of_long_jobs_is_not_read_whole_when_it_gets_short(
 
 
 def test_a_malformed_request_does_not_stop_the_fetching_for_others(
-    has_core: bool, waited_for: list[bytes]
+    uses_core: bool, waited_for: list[bytes]
 ) -> None:
-    simulation = a_cluster([1], has_core)
+    simulation = a_cluster([1], uses_core)
     fill_large(simulation)
     waited_for.clear()
 
@@ -249,10 +253,10 @@ def test_a_malformed_request_does_not_stop_the_fetching_for_others(
 
 
 def test_connection_stops_reading_while_the_rest_of_a_long_pipeline_waits(
-    has_core: bool, monkeypatch: pytest.MonkeyPatch
+    uses_core: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The end of the connection would drop it. Commands run 64 at a time."""
-    simulation, held = a_cluster([1, 1], has_core), [False]
+    simulation, held = a_cluster([1, 1], uses_core), [False]
     monkeypatch.setattr(Connection, "hold", lambda connection, is_held: held.append(is_held))
 
     replies = sent(simulation, *["PING"] * 63, "FLUSHALL", "SET k v")
@@ -264,9 +268,9 @@ def test_connection_stops_reading_while_the_rest_of_a_long_pipeline_waits(
 @pytest.mark.parametrize("first", ["PING", "SELECT 1"])
 @pytest.mark.parametrize("key", ["KEYS[1]", "KEYS[1]..''"], ids=["declared", "computed"])
 def test_elements_named_in_script_arguments_are_prefetched(
-    has_core: bool, waited_for: list[bytes], first: str, key: str
+    uses_core: bool, waited_for: list[bytes], first: str, key: str
 ) -> None:
-    simulation = a_cluster([1], has_core)
+    simulation = a_cluster([1], uses_core)
     fill_large(simulation, first)
     waited_for.clear()
 
@@ -294,9 +298,9 @@ FINDING = {
 @pytest.mark.parametrize("words", FINDING, ids=["keys", "elements", "inner", "sort"])
 @pytest.mark.parametrize("is_primary", [True, False], ids=["here", "forwarded"])
 def test_request_that_finds_its_keys_at_run_time_waits_for_the_disk_in_order(
-    has_core: bool, waited_for: list[bytes], monkeypatch: pytest.MonkeyPatch, words: str, is_primary: bool
+    uses_core: bool, waited_for: list[bytes], monkeypatch: pytest.MonkeyPatch, words: str, is_primary: bool
 ) -> None:
-    simulation = a_cluster([1] if is_primary else [1, 1], has_core)
+    simulation = a_cluster([1] if is_primary else [1, 1], uses_core)
     fill_large(simulation, "MSET {t}w1 8 {t}w2 3 {t}v2 b", "RPUSH {t}ids 1 2")
     (primary,) = [
         name for name, node in simulation.nodes.items() if node.coordinator.table.of_key(b"t").is_primary
@@ -330,7 +334,7 @@ def test_request_that_finds_its_keys_at_run_time_waits_for_the_disk_in_order(
 def test_one_wait_slows_only_a_few_scripts_unless_they_lack_something(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    simulation = a_cluster([1], has_core=True)
+    simulation = a_cluster([1], uses_core=True)
     store, script = store_of(simulation), "EVAL return(redis.call('INCR','n')) 0"
 
     def run(times: int) -> None:
@@ -357,7 +361,7 @@ def test_one_wait_slows_only_a_few_scripts_unless_they_lack_something(
 def test_script_reads_the_disk_synchronously_before_its_prefetch_would_time_out(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    simulation = a_cluster([1], has_core=True)
+    simulation = a_cluster([1], uses_core=True)
     fill_large(simulation)
     monkeypatch.setattr(slow_disk, "_READS_S", [5])
     store_of(simulation).fetcher.careful = 1
@@ -369,7 +373,7 @@ def test_script_reads_the_disk_synchronously_before_its_prefetch_would_time_out(
 
 
 def test_long_running_script_is_not_restarted_to_prefetch_its_data(monkeypatch: pytest.MonkeyPatch) -> None:
-    simulation = a_cluster([1], has_core=True)
+    simulation = a_cluster([1], uses_core=True)
     fill_large(simulation)
     monkeypatch.setattr(slow_disk, "_READS_S", [5])
     store_of(simulation).fetcher.careful = 1
@@ -385,7 +389,7 @@ def test_long_running_script_is_not_restarted_to_prefetch_its_data(monkeypatch: 
 def test_script_waiting_for_the_disk_does_not_time_out_while_the_node_is_busy(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    simulation = a_cluster([1], has_core=True)
+    simulation = a_cluster([1], uses_core=True)
     fill_large(simulation)
     monkeypatch.setattr(slow_disk, "_READS_S", [0.2])
     store_of(simulation).fetcher.careful = 1
@@ -402,9 +406,9 @@ def test_script_waiting_for_the_disk_does_not_time_out_while_the_node_is_busy(
 
 
 def test_commands_that_cannot_be_prefetched_run_one_per_event_loop_iteration(
-    has_core: bool, monkeypatch: pytest.MonkeyPatch
+    uses_core: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    simulation = a_cluster([1], has_core)
+    simulation = a_cluster([1], uses_core)
     fill_large(simulation)
     sent(simulation, "ZCARD {t}z")
     simulation.run_for(1)

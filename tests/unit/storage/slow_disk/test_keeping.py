@@ -41,7 +41,7 @@ COMMANDS = [
 
 
 @pytest.fixture
-def read_in_turns(monkeypatch, has_core):
+def read_in_turns(monkeypatch, uses_core):
     """How many pairs each turn has read from its database."""
     counts, turns, stored = Counter(), Counter(), Disk._stored
 
@@ -68,8 +68,8 @@ def read_in_turns(monkeypatch, has_core):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("kind", "words", "reply"), COMMANDS, ids=[words[:20] for _, words, _ in COMMANDS])
-def test_no_turn_reads_much_of_a_large_body(has_core, read_in_turns, kind, words, reply):
-    simulation = a_cluster([1], has_core)
+def test_no_turn_reads_much_of_a_large_body(uses_core, read_in_turns, kind, words, reply):
+    simulation = a_cluster([1], uses_core)
     sent(simulation, *FILL[kind])
     simulation.run_for(5)
     read_in_turns.clear()
@@ -84,8 +84,8 @@ def test_no_turn_reads_much_of_a_large_body(has_core, read_in_turns, kind, words
 
 @pytest.mark.thorough
 @pytest.mark.usefixtures("read_in_turns")
-def test_a_copy_has_what_others_wrote_while_its_source_was_read(has_core):
-    simulation = a_cluster([1, 1], has_core)
+def test_a_copy_has_what_others_wrote_while_its_source_was_read(uses_core):
+    simulation = a_cluster([1, 1], uses_core)
     sent(simulation, *FILL["z"], level=Level.DC_QUORUM)
     simulation.run_for(5)
 
@@ -107,8 +107,8 @@ def test_a_copy_has_what_others_wrote_while_its_source_was_read(has_core):
 
 @pytest.mark.usefixtures("read_in_turns")
 @pytest.mark.parametrize("rank", [1, -1])
-def test_the_searches_of_a_transaction_share_what_is_kept(has_core, monkeypatch, rank):
-    simulation, made, new = a_cluster([1], has_core), [], Keeping._new
+def test_the_searches_of_a_transaction_share_what_is_kept(uses_core, monkeypatch, rank):
+    simulation, made, new = a_cluster([1], uses_core), [], Keeping._new
     sent(simulation, *FILL["l"])
     simulation.run_for(5)
     monkeypatch.setattr(Keeping, "_new", lambda *args: made.append(args) or new(*args))

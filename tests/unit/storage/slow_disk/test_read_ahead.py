@@ -19,11 +19,11 @@ pytestmark = pytest.mark.slow
 
 @pytest.mark.parametrize(("read_s", "is_wary"), [(0.00001, False), (0.001, True)])
 def test_range_read_ahead_is_enabled_only_after_slow_element_reads(
-    has_core: bool, monkeypatch: pytest.MonkeyPatch, read_s: float, is_wary: bool
+    uses_core: bool, monkeypatch: pytest.MonkeyPatch, read_s: float, is_wary: bool
 ) -> None:
     monkeypatch.setattr(slow_disk, "_READS_S", [read_s])
     monkeypatch.setattr(slow_disk, "_WAITS", 0)
-    simulation = a_cluster([1], has_core)
+    simulation = a_cluster([1], uses_core)
     fill_large(simulation)
     store_of(simulation).fetcher.wary = 0
 
@@ -35,11 +35,11 @@ def test_range_read_ahead_is_enabled_only_after_slow_element_reads(
 
 @pytest.mark.parametrize("words", ["KEYS k*", "SCAN 0 COUNT 1000", "RANDOMKEY", "FLUSHDB"])
 def test_key_listing_reads_ahead_while_other_clients_are_served(
-    has_core: bool, unread: list[bytes], words: str, monkeypatch: pytest.MonkeyPatch
+    uses_core: bool, unread: list[bytes], words: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(slow_disk, "_TURN_S", 0.005)
     monkeypatch.setattr("trio_dynomite.coordinator.all_keys.survey._LISTED_A_TURN", 1)
-    simulation, keys = a_cluster([1], has_core), {b"k%d" % number for number in range(100)}
+    simulation, keys = a_cluster([1], uses_core), {b"k%d" % number for number in range(100)}
     sent(simulation, *[f"SET {key.decode()} v" for key in keys], "SELECT 1", "SET other v")
     simulation.run_for(1)
 
@@ -56,11 +56,11 @@ def test_key_listing_reads_ahead_while_other_clients_are_served(
     assert unread == []
 
 
-@pytest.mark.parametrize("has_core", [True], indirect=True)
+@pytest.mark.parametrize("uses_core", [True], indirect=True)
 def test_a_forwarded_request_that_is_read_ahead_for_long_ends_no_link(
-    has_core: bool, unread: list[bytes], monkeypatch: pytest.MonkeyPatch
+    uses_core: bool, unread: list[bytes], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    simulation = a_cluster([1, 1, 1], has_core)
+    simulation = a_cluster([1, 1, 1], uses_core)
     fill_large(simulation)
     primary = simulation.nodes["d1r2n1"].coordinator.table.of_key(b"{t}z").primary
     link = primary.link
@@ -96,11 +96,11 @@ ON_RANGES: dict[str, Any] = {
 @pytest.mark.parametrize("racks", [[1], [1, 1, 1]], ids=["alone", "replicated"])
 @pytest.mark.parametrize("form", ["singly", "pipeline", "transaction"])
 def test_ranges_of_elements_are_read_ahead(
-    has_core: bool, unread: list[bytes], monkeypatch: pytest.MonkeyPatch, racks: list[int], form: str
+    uses_core: bool, unread: list[bytes], monkeypatch: pytest.MonkeyPatch, racks: list[int], form: str
 ) -> None:
     for name, value in {"order._NEAR": 8, "order._BLOCK_MAX": 8, "sequence._AHEAD_MAX": 100}.items():
         monkeypatch.setattr(f"trio_dynomite.storage.rocksdb.{name}", value)
-    simulation, pairs = a_cluster(racks, has_core), " ".join([f"{at} {at}" for at in range(200)])
+    simulation, pairs = a_cluster(racks, uses_core), " ".join([f"{at} {at}" for at in range(200)])
     streams = [f"XADD {{t}}{key} {at} f v" for key in ("x", "x2") for at in range(1, 200)]
     fill_large(
         simulation, f"HSET {{t}}h2 {pairs}", f"ZADD {{t}}z2 {pairs}", f"ZADD {{t}}z3 {pairs}", *streams
@@ -140,12 +140,12 @@ def test_ranges_of_elements_are_read_ahead(
         *["XREAD COUNT 70 STREAMS {t}x 20", "XREADGROUP GROUP g c COUNT 5 STREAMS {t}x >"],
     ],
 )
-@pytest.mark.parametrize("has_core", [True], indirect=True)
+@pytest.mark.parametrize("uses_core", [True], indirect=True)
 def test_the_sources_of_a_command_are_read_ahead(
-    has_core: bool, unread: list[bytes], words: str, monkeypatch: pytest.MonkeyPatch
+    uses_core: bool, unread: list[bytes], words: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(sequence, "_AHEAD_MAX", 100)
-    simulation = a_cluster([1], has_core)
+    simulation = a_cluster([1], uses_core)
     fill_large(simulation, *[f"XADD {{t}}x {at} f v" for at in range(1, 200)], "XGROUP CREATE {t}x g 100")
     simulation.ask(HOME, Level.DC_ONE, b"XLEN", b"{t}x")  # its groups are read with its record
     unread.clear()
@@ -157,9 +157,9 @@ def test_the_sources_of_a_command_are_read_ahead(
 
 
 def test_an_intersection_with_few_members_does_not_walk_a_large_set(
-    has_core: bool, unread: list[bytes]
+    uses_core: bool, unread: list[bytes]
 ) -> None:
-    simulation = a_cluster([1], has_core)
+    simulation = a_cluster([1], uses_core)
     fill_large(simulation, "SADD {t}few 1 no")
     before = counted(store_of(simulation))
 
@@ -174,10 +174,10 @@ def test_an_intersection_with_few_members_does_not_walk_a_large_set(
     "words", ["ZRANGE {t}z 300 310", "ZCOUNT {t}z 50 (400", "ZRANGEBYSCORE {t}z 200 inf LIMIT 20 300"]
 )
 def test_range_of_a_large_sorted_set_reads_ahead_only_part_of_it(
-    has_core: bool, unread: list[bytes], monkeypatch: pytest.MonkeyPatch, words: str
+    uses_core: bool, unread: list[bytes], monkeypatch: pytest.MonkeyPatch, words: str
 ) -> None:
     monkeypatch.setattr("trio_dynomite.storage.rocksdb.order._BLOCK_MAX", 16)
-    simulation = a_cluster([1], has_core)
+    simulation = a_cluster([1], uses_core)
     for first in range(0, 1000, 200):
         sent(simulation, "ZADD {t}z " + " ".join([f"{at} {at}" for at in range(first, first + 200)]))
     simulation.run_for(1)
@@ -194,10 +194,10 @@ def test_range_of_a_large_sorted_set_reads_ahead_only_part_of_it(
 
 @pytest.mark.sampled
 def test_random_picks_and_list_searches_are_read_ahead(
-    has_core: bool, unread: list[bytes], monkeypatch: pytest.MonkeyPatch
+    uses_core: bool, unread: list[bytes], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("trio_dynomite.storage.patches.weight", lambda key, record: 1 << 20)  # reads a sample
-    simulation, numbers = a_cluster([1, 1], has_core), " ".join(map(str, range(2000)))
+    simulation, numbers = a_cluster([1, 1], uses_core), " ".join(map(str, range(2000)))
     lists = [f"RPUSH {{t}}l{at} {numbers}" for at in range(4)]
     fill_large(simulation, f"SADD {{t}}many {numbers}", *lists)
     unread.clear()
@@ -215,11 +215,11 @@ def test_random_picks_and_list_searches_are_read_ahead(
 
 
 def test_smembers_is_read_ahead_only_after_a_read_has_waited_for_the_disk(
-    has_core: bool, monkeypatch: pytest.MonkeyPatch
+    uses_core: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(slow_disk, "_WAITS", 0)
     monkeypatch.setattr(Verifier, "step", lambda verifier, now_s: None)
-    simulation = a_cluster([1], has_core)
+    simulation = a_cluster([1], uses_core)
     fill_large(simulation)
     store = store_of(simulation)
     store.fetcher.wary = 0
@@ -238,9 +238,9 @@ def test_smembers_is_read_ahead_only_after_a_read_has_waited_for_the_disk(
 @pytest.mark.sampled
 @pytest.mark.parametrize("work", ["repair", "sync"])
 def test_replicas_read_ahead_what_they_compare_and_copy(
-    has_core: bool, unread: list[bytes], work: str
+    uses_core: bool, unread: list[bytes], work: str
 ) -> None:
-    simulation, keys = a_cluster([1, 1], has_core), [b"{%d}%d" % divmod(number, 4) for number in range(100)]
+    simulation, keys = a_cluster([1, 1], uses_core), [b"{%d}%d" % divmod(number, 4) for number in range(100)]
     fill_large(simulation, *[f"SET {key.decode()} v" for key in keys])
     simulation.run_for(2)
     here, there = (node.coordinator for node in simulation.nodes.values())
@@ -260,10 +260,10 @@ def test_replicas_read_ahead_what_they_compare_and_copy(
 
 
 @pytest.mark.thorough
-def test_tombstones_are_found_by_reading_ahead(has_core: bool, unread: list[bytes]) -> None:
+def test_tombstones_are_found_by_reading_ahead(uses_core: bool, unread: list[bytes]) -> None:
     simulation = Simulation(layout([1, 1], repair=Repair(interval=1, tombstone_grace=1)), seed=1)
     for node in simulation.nodes.values():
-        node.has_core = has_core
+        node.uses_core = uses_core
     simulation.give_slow_disks()
     simulation.start()
     writes = [words for number in range(20) for words in (f"SET k{number} v", f"DEL k{number}")]
@@ -278,10 +278,10 @@ def test_tombstones_are_found_by_reading_ahead(has_core: bool, unread: list[byte
 
 
 @pytest.mark.thorough
-def test_idle_nodes_read_nothing_once_a_wrong_slot_digest_is_corrected(has_core: bool) -> None:
+def test_idle_nodes_read_nothing_once_a_wrong_slot_digest_is_corrected(uses_core: bool) -> None:
     simulation = Simulation(layout([1, 1], repair=Repair(interval=1)), seed=1)
     for node in simulation.nodes.values():
-        node.has_core = has_core
+        node.uses_core = uses_core
     simulation.give_slow_disks()
     simulation.start()
     sent(simulation, *[f"SET k{number} v" for number in range(500)], level=Level.DC_QUORUM)
@@ -300,12 +300,12 @@ def test_idle_nodes_read_nothing_once_a_wrong_slot_digest_is_corrected(has_core:
 
 @pytest.mark.sampled
 def test_a_huge_slot_is_repaired_and_copied_with_its_names_in_a_file(
-    has_core: bool, monkeypatch: pytest.MonkeyPatch
+    uses_core: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("trio_dynomite.storage.store.KEYS_A_STEP", 40)
     monkeypatch.setattr("trio_dynomite.cluster.recovery.parts._KEYS_A_PART", 50)
     monkeypatch.setattr("trio_dynomite.storage.rocksdb.name_lists._MEMORY_BYTES", 2000)
-    simulation, keys = a_cluster([1, 1], has_core), [b"{t}%d" % number for number in range(300)]
+    simulation, keys = a_cluster([1, 1], uses_core), [b"{t}%d" % number for number in range(300)]
     sent(simulation, *[f"SET {key.decode()} v" for key in keys], level=Level.DC_QUORUM)
     simulation.run_for(3)
     here, there = (node.coordinator for node in simulation.nodes.values())

@@ -27,8 +27,8 @@ ON_SEVERAL: dict[str, Any] = {
 }
 
 
-def with_bitmap(racks: list[int], has_core: bool) -> Simulation:
-    simulation = a_cluster(racks, has_core)
+def with_bitmap(racks: list[int], uses_core: bool) -> Simulation:
+    simulation = a_cluster(racks, uses_core)
     sent(simulation, "SETBIT k 799999 1", "SETBIT k 0 1", level=Level.DC_QUORUM)
     simulation.run_for(1)
     for name in simulation.nodes:
@@ -42,14 +42,14 @@ def ask(simulation: Simulation, request: str) -> Any:
     return replies[0]
 
 
-def test_no_turn_waits_for_a_segment(has_core: bool, waited_for: list[bytes], racks: list[int]) -> None:
-    simulation = with_bitmap(racks, has_core)
+def test_no_turn_waits_for_a_segment(uses_core: bool, waited_for: list[bytes], racks: list[int]) -> None:
+    simulation = with_bitmap(racks, uses_core)
     for request, expected in ON_ONE.items():
         assert (ask(simulation, request), waited_for) == (expected, []), request
 
 
-def test_several_segments_are_read_ahead(has_core: bool, unread: list[bytes], racks: list[int]) -> None:
-    simulation = with_bitmap(racks, has_core)
+def test_several_segments_are_read_ahead(uses_core: bool, unread: list[bytes], racks: list[int]) -> None:
+    simulation = with_bitmap(racks, uses_core)
     unread.clear()
     for request, expected in ON_SEVERAL.items():
         assert (ask(simulation, request), unread) == (expected, []), request

@@ -11,9 +11,9 @@ from trio_dynomite.storage.rocksdb.disk import Disk
 
 
 def test_a_stall_delays_writes_but_neither_reads_nor_heartbeats(
-    has_core: bool, monkeypatch: pytest.MonkeyPatch
+    uses_core: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    simulation = a_cluster([1, 1, 1], has_core)
+    simulation = a_cluster([1, 1, 1], uses_core)
     keys = [f"k{number}" for number in range(9)]
     sent(simulation, *[f"SET {key} old" for key in keys], level=Level.DC_QUORUM)
     simulation.run_for(0.5)
@@ -43,9 +43,9 @@ def test_a_stall_delays_writes_but_neither_reads_nor_heartbeats(
 
 
 def test_writes_go_on_at_the_rate_that_rocksdb_allows(
-    has_core: bool, monkeypatch: pytest.MonkeyPatch
+    uses_core: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    simulation = a_cluster([1], has_core)
+    simulation = a_cluster([1], uses_core)
     monkeypatch.setattr(Disk, "stall_s", lambda disk: 0.3)
     sent(simulation, "INCR k")
     simulation.run_for(0.1)
@@ -58,9 +58,9 @@ def test_writes_go_on_at_the_rate_that_rocksdb_allows(
         assert replies == [expected]
 
 
-def test_a_simulated_node_does_not_notice_how_long_rocksdb_takes_to_flush(has_core: bool) -> None:
+def test_a_simulated_node_does_not_notice_how_long_rocksdb_takes_to_flush(uses_core: bool) -> None:
     """Otherwise, a seed would not repeat its run."""
-    simulation = a_cluster([1], has_core)
+    simulation = a_cluster([1], uses_core)
     simulation.run_for(0.1)
     disk = store_of(simulation).disk
     real, flushing = (

@@ -1,12 +1,6 @@
-"""The bytes of small bodies without the native core, which has the same in `native/packing.pyx`.
+"""The stored form of small bodies, written down apart from the native core, as released versions have it."""
 
-    made (12 bytes), base (12), and for each cell: its size (1 byte; 0: more than 255), the cell
-
-`native/cell.pyx` describes a cell. Live cells come first: those of a sorted set by score, others in the order
-in which they were added. The digest sum is computed when they are read.
-"""
-
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from math import copysign
 from struct import Struct
 from typing import Any
@@ -28,14 +22,6 @@ _double, _node, _date, _tally = Struct("<d"), Struct("<I"), Struct("<QIq"), Stru
 def encode_items(items: Iterable[bytes]) -> bytes:
     """Encode the elements of a list."""
     return b"".join([_varint(len(item)) + item for item in items])
-
-
-def decode_items(data: bytes) -> Iterator[bytes]:
-    """Iterate over the elements of a list."""
-    at = 0
-    while at < len(data):
-        item, at = _text_at(data, at)
-        yield item
 
 
 def encode_cells(body: Cells) -> bytes:

@@ -1,7 +1,4 @@
-"""The keys and values of many cells on disk, and of their scores. `native/stored.pyx` has the same.
-
-`cells.py` and `order.py` describe the keys.
-"""
+"""What `native/stored.pyx` must return, in plain Python."""
 
 from collections.abc import Iterable
 from math import copysign
@@ -10,7 +7,6 @@ from xxhash import xxh3_64_digest, xxh3_64_intdigest
 
 from trio_dynomite.data.cells import Element, score_of
 from trio_dynomite.data.record import EXPIRY, STAMP, VALUE, Record, digest, tombstone
-from trio_dynomite.native import compiled
 from trio_dynomite.storage.codec import decode_record, encode_record, score_in, sortable
 from trio_dynomite.storage.rocksdb.deferred import Pair
 from trio_dynomite.storage.rocksdb.disk import BODY_PREFIX_BYTES
@@ -26,8 +22,6 @@ def sign_of(score: float) -> bytes:
 
 
 class InPython:
-    """The functions for nodes without the core."""
-
     @staticmethod
     def cell_keys(prefix: bytes, elements: Iterable[bytes]) -> list[bytes]:
         """Return the keys of some cells."""
@@ -67,14 +61,3 @@ class InPython:
         """Return the scores and members of some pairs."""
         at, to = len(prefix), len(prefix) + NUMBER_BYTES
         return [(-score_in(key[at:to]) if sign else score_in(key[at:to]), key[to:]) for key, sign in pairs]
-
-
-cell_keys = compiled("stored", "cell_keys", InPython.cell_keys)
-burial = compiled("stored", "burial", InPython.burial)
-decoded = compiled("stored", "decoded", InPython.decoded)
-cells_in = compiled("stored", "cells_in", InPython.cells_in)
-scores_in = compiled("stored", "scores_in", InPython.scores_in)
-stored_cells = compiled("stored", "stored_cells", None)
-"""Returns the pairs of all cells of a native body, for a prefix."""
-stored_scores = compiled("stored", "stored_scores", None)
-"""The same for its scores."""
