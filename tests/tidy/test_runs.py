@@ -62,7 +62,7 @@ def test_journal_has_each_outcome_and_the_time_of_child_processes(tmp_path, monk
         ([("others", LEFT_OUT)], True),
         ([("others", BEGUN), ("others", SKIPPED)], True),
         ([("others, short", PASSED)], True),
-        ([("simulations", PASSED)], True),
+        ([("sanitized", PASSED)], True),
         ([("others", PASSED), ("others", BEGUN)], True),
         ([("others", PASSED), ("others", BEGUN), ("others", BEGUN), ("others", SKIPPED)], True),
         ([("others", PASSED), ("others", BEGUN), ("others", SKIPPED)], False),

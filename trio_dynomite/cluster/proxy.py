@@ -25,7 +25,7 @@ from trio_dynomite.cluster.roster import Roster
 from trio_dynomite.membership.member import Member
 from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.calls import IsBusy, NewView, NodeCall, Relay
-from trio_dynomite.protocol.frames import PROTOCOL, Ability
+from trio_dynomite.protocol.frames import PROTOCOL
 from trio_dynomite.protocol.messages import Claim, Hello, Report, View, Welcome
 
 _CONNECTING_S = 0.5
@@ -106,7 +106,6 @@ class ProxyCluster(Cluster):
         self._views: dict[Peer, View] = {}
         self._served_s: float | None = None
         """Since when a node serves it, during its start."""
-        roster.own.flags |= Ability.PROXY
         roster.broadcasts.relay = self._relay
         roster.broadcasts.listen_late(NewView, self._on_view)
         roster.broadcasts.listen(IsBusy, lambda call: roster.busy.hear(call.node))

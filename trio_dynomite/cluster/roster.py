@@ -102,7 +102,7 @@ class Roster:
 
     def are_in_order(self, node_id: int) -> bool:
         """As in `Conflicts`. A peer that has not connected in this run is taken to write like this node."""
-        return bool(self.own.flags & Condition.ONLY_QUORUMS) and any(
+        return self.own.has_only_quorums and any(
             [
                 peer.reported.flags & Condition.ONLY_QUORUMS or not peer.reported.flags
                 for peer in self.peers.values()

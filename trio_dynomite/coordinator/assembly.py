@@ -90,7 +90,7 @@ def assemble_coordinator(cluster: Cluster, deadlines: Deadlines, load: Load) -> 
     _add_peers(coordinator, uncommitted.unconfirmed if uncommitted else None)
     if uncommitted is not None:
         _add_outcome_queries(coordinator, uncommitted)
-    if able.is_scannable and able.has_stamps and able.has_types:
+    if roster.own.abilities & Ability.KEY_LOCKS:
         _add_locks(coordinator)
     coordinator.early = EarlyReplies(roster, coordinator.forwarder.groups.answerable)
     coordinator.receiver.on_replies = coordinator.early.note
@@ -308,7 +308,6 @@ def _add_locks(coordinator: Coordinator) -> None:
     )
     participant = coordinator.walker.surveyor.participant = Participant(post, recalls, coordinator.disk)
     router.locks = Locks(spanning, txn_coordinator, participant, recalls)
-    coordinator.own.flags |= Ability.KEY_LOCKS | Ability.EXCERPTS
     coordinator.calls.locked_among = recalls.locked_among
     coordinator.quorums.on_lock = recalls.read_again
     blocking.when_free = recalls.when_free

@@ -10,7 +10,7 @@ from trio_dynomite.cluster.hints.queue import HintBudget
 from trio_dynomite.cluster.links.broadcast import Broadcasts, Topic
 from trio_dynomite.cluster.liveness import busy
 from trio_dynomite.cluster.liveness.neighbours import Neighbours
-from trio_dynomite.cluster.liveness.own_state import OwnState
+from trio_dynomite.cluster.liveness.own_state import OwnState, abilities_of
 from trio_dynomite.cluster.liveness.peer import make_peer
 from trio_dynomite.cluster.liveness.settings import RosterSettings
 from trio_dynomite.cluster.proxy import ProxyCluster
@@ -89,7 +89,7 @@ def build_coordinator(
     clock.last = node.id  # whether our wall clock is right we shall hear from the others
     clock.observe(store.newest)
     ring = Ring.of(with_owner(members), partitioner, spread=roster_settings.spreads)
-    own = OwnState(ring)
+    own = OwnState(ring, abilities_of(store, is_proxy=view is not None))
     replica = Replica(node, own, keyspace)
     hints.is_large = replica.is_large
     turn = Turn(now_ms)

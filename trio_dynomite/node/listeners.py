@@ -16,7 +16,6 @@ from trio_dynomite.network.hub.handshakes import Handshakes
 from trio_dynomite.network.hub.unread import Unread
 from trio_dynomite.node.memory_limits import unread_max
 from trio_dynomite.node.sockets import open_client
-from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.protocol.replies import error
 from trio_dynomite.server.leaving import follow_majority
 from trio_dynomite.server.listener import Listener, endpoint
@@ -96,8 +95,7 @@ class Listeners:
         add(self.clients, "client_port", ports, self._accept_client, _PLAIN_REDIS)
         ports = node.shard_port, node.shard_tls_port if own.client_tls_port else 0
         add(self.shards, "client_port", ports, partial(self._accept_client, of_shard=True), _PLAIN_REDIS)
-        if self.shards:
-            server.coordinator.own.flags |= Ability.SHARDS
+        server.coordinator.own.has_shard_port = bool(self.shards)
         add(self.clients, "sentinel_port", (own.sentinel_port, 0), self._accept_sentinel, _PLAIN_REDIS)
         if own.memcached_port or own.memcached_tls_port:
             from trio_dynomite.server.memcached.service import Memcached
@@ -141,7 +139,7 @@ class Listeners:
                     listener.open()
                 except DynomiteError as failure:
                     why = str(failure)
-                    self.server.coordinator.own.flags &= ~Ability.SHARDS
+                    self.server.coordinator.own.has_shard_port = False
                     self.server.troubles.reasons["shard_port_closed"] = partial(str, why)
                     log.warning("cluster clients are served at client_port: set shard_port", reason=why)
             task_status.started()

@@ -43,7 +43,6 @@ from trio_dynomite.native.steps import Step, filled, told
 from trio_dynomite.native.table import Commands
 from trio_dynomite.native.tallies import Tallies
 from trio_dynomite.native.watch import Watch
-from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.protocol.requests import ARGUMENT_BYTES
 from trio_dynomite.server.connection.connection import STREAM_BYTES, TURN_BYTES, Connection, Runner
 from trio_dynomite.server.core_commands import core_commands, is_on_keys
@@ -457,7 +456,6 @@ def native_server(server: Server) -> NativeServer | None:
     native = NativeServer(core, server, Bundles(core, coordinator.forwarder, coordinator.quorums), commands)
     core.when_here, core.when_writable, core.is_wary = native.when_here, store.when_writable, store.is_wary
     coordinator.serving.bundles, coordinator.adoption.send_bundles = native.for_groups, native.bundles.send
-    coordinator.own.flags |= int(Ability.ANY_GROUPS)
     return native
 
 

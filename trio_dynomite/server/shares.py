@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING
 from attrs import define, field, frozen
 
 from trio_dynomite.commands.spec import CommandSpec, Lists
-from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.server.answers.cluster.shards import alive, primaries_of_replicas, replicas_of, shards
 from trio_dynomite.topology.spans import Spans, common, union
 
@@ -56,7 +55,7 @@ class Shares:
         """Note if the primaries have changed."""
         coordinator = self.coordinator
         view = coordinator.own.ring.digest, coordinator.own.view_number
-        if view == self._view or not (coordinator.own.flags & Ability.SHARDS and self.has_slots):
+        if view == self._view or not (coordinator.own.has_shard_port and self.has_slots):
             return
         self._view, replica_sets = view, coordinator.table.replica_sets
         if self._layout.own:

@@ -108,7 +108,7 @@ def test_pops_lock_nothing_while_the_transaction_coordinator_would_fetch_whole_v
     cluster = SimCluster.started(SIX)
     txn_coordinator = cluster.replicas("a1", "cocoa")[0]
     name, other = sorted(set(cluster.nodes) - {txn_coordinator})[:2]
-    cluster._node(txn_coordinator).coordinator.own.flags &= ~Ability.EXCERPTS
+    cluster._node(txn_coordinator).coordinator.own.abilities &= ~Ability.EXCERPTS
     cluster.wait(1)
     client, (none, key) = cluster.connect(name), map(cluster.key_of, (name, other))
     assert client.ask(f"RPUSH {key} job", f"BLPOP {none} {key} 0") == [key, "job"]

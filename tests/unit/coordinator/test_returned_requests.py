@@ -199,7 +199,7 @@ def test_postponed_writes_all_end_after_a_new_ring_has_merged_their_lanes(monkey
 @pytest.mark.usefixtures("few_slots")
 def test_a_node_of_the_last_release_gets_no_write_back() -> None:
     cluster, (queue,) = with_queues()
-    cluster._node("a1").raw.coordinator.own.flags &= ~Ability.POSTPONES
+    cluster._node("a1").raw.coordinator.own.abilities &= ~Ability.POSTPONES
     cluster.wait(1)
     client = cluster.connect("a1")
 

@@ -8,7 +8,6 @@ import pytest
 from tests.unit.server.answers_subject import decoded
 from tests.unit.server.cluster_subject import Cluster, ClusterClient
 from trio_dynomite.model import NodeState
-from trio_dynomite.protocol.frames import Ability
 
 pytestmark = pytest.mark.slow
 
@@ -30,7 +29,7 @@ def listening() -> Cluster:
     """A cluster whose nodes listen at their shard ports."""
     cluster = Cluster()
     for server in cluster.servers.values():
-        server.coordinator.own.flags |= Ability.SHARDS
+        server.coordinator.own.has_shard_port = True
     cluster.pass_time(1)
     return cluster
 
@@ -170,7 +169,7 @@ def test_a_node_is_a_replica_of_one_shard(cluster: Cluster) -> None:
 def test_a_primary_without_a_shard_port_is_not_listed_as_a_replica(without: int) -> None:
     cluster = Cluster()
     for name in {*cluster.names} - {cluster.names[without]}:
-        cluster.servers[name].coordinator.own.flags |= Ability.SHARDS
+        cluster.servers[name].coordinator.own.has_shard_port = True
     cluster.pass_time(1)
 
     ranges = ask(cluster.client(cluster.names[0]), "CLUSTER", "SLOTS")

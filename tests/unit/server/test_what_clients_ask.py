@@ -9,7 +9,6 @@ from tests.unit.server.cluster_subject import Cluster, ClusterClient
 from tests.unit.server.test_answers_clients import ids
 from tests.unit.server.test_answers_information import facts
 from tests.unit.server.test_shard_ports import all_scanned, ask, primaries
-from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.server.client_ids import node_numbers
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.topology.partitioner import redis_slot
@@ -21,7 +20,7 @@ KEYS = sorted(f"key:{number}".encode() for number in range(60))
 
 def listen(cluster: Cluster) -> None:
     for server in cluster.servers.values():
-        server.coordinator.own.flags |= Ability.SHARDS
+        server.coordinator.own.has_shard_port = True
     cluster.pass_time(1)
 
 

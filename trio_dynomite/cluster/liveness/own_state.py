@@ -6,9 +6,28 @@ from trio_dynomite.cluster.replica_state import Fitness, RangeState, ReplicaStat
 from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.frames import BASELINE, Ability, Condition
 from trio_dynomite.protocol.messages import Report
+from trio_dynomite.storage.in_core import InCore
+from trio_dynomite.storage.store import Store
 from trio_dynomite.topology.ring import Ring
 from trio_dynomite.topology.spans import Spans, union
 from trio_dynomite.turn import Turn
+
+
+def abilities_of(store: Store, *, is_proxy: bool) -> int:
+    """Return what a node can do with this storage."""
+    able = store.capabilities
+    abilities = BASELINE | Ability.SMALL_KEYS | Ability.POSTPONES | Ability.EVICTS
+    if is_proxy:
+        abilities |= Ability.PROXY
+    if isinstance(store, InCore):
+        abilities |= Ability.ANY_GROUPS
+    if not able.is_remote:  # a storage server lists only whole slots, and can change records by itself
+        abilities |= Ability.PARTS | Ability.SEARCH
+    if able.is_scannable and able.has_stamps:  # caches cannot copy a primary's records
+        abilities |= Ability.QUORUM_FRAMES | Ability.REQUEST_IDS | Ability.MESSAGE_RECORDS
+        if able.has_types:
+            abilities |= Ability.KEY_LOCKS | Ability.EXCERPTS
+    return abilities
 
 
 @define(eq=False)
@@ -17,6 +36,8 @@ class OwnState:
 
     ring: Ring
     """The ring that this node uses."""
+    abilities: int
+    """The bits of `Ability` that hold for a whole run (`abilities_of`)."""
     state: NodeState = NodeState.INIT
     state_ms: int = 0
     """Wall-clock time at which the node entered `state`."""
@@ -29,8 +50,26 @@ class OwnState:
     """Grows when a primary changes on which a peer may rely. 0 is never used."""
     primaries: list[str] = field(factory=list)
     """The name of each replica set's primary, as this node sees it."""
-    flags: int = BASELINE | Ability.SMALL_KEYS | Ability.POSTPONES | Condition.ONLY_QUORUMS
-    """The bits that this node reports, beside those that follow from other fields."""
+    has_shard_port: bool = False
+    encodes_anew: bool = False
+    is_unsaved: bool = False
+    is_near_limit: bool = False
+    was_alone: bool = False
+    has_only_quorums: bool = True
+    """`Ability` and `Condition` describe these six."""
+
+    @property
+    def flags(self) -> int:
+        """The bits that this node reports."""
+        changing = {
+            Ability.SHARDS: self.has_shard_port,
+            Ability.ENCODES_ANEW: self.encodes_anew,
+            Condition.UNSAVED: self.is_unsaved,
+            Condition.NEAR_LIMIT: self.is_near_limit,
+            Condition.WAS_ALONE: self.was_alone,
+            Condition.ONLY_QUORUMS: self.has_only_quorums,
+        }
+        return self.abilities | self._conditions | sum([bit for bit, is_set in changing.items() if is_set])
 
     @property
     def fitness(self) -> Fitness:
@@ -56,5 +95,5 @@ class OwnState:
     def report(self, turn: Turn) -> Report:
         """Return what every heartbeat has."""
         report = Report(self.state, turn.now_ms, self.view_number, self.ring.digest, self.data.is_complete)
-        report.flags, report.steady_ms = self.flags | self._conditions, int(turn.steady_ms)
+        report.flags, report.steady_ms = self.flags, int(turn.steady_ms)
         return report

@@ -36,8 +36,6 @@ class TypeSupport:
     """Whether they are known to have `coordinator/locks/groups.py`."""
 
     def __attrs_post_init__(self) -> None:
-        if self.can_index:
-            self.own.flags |= _SEARCH
         self.update()
 
     @property
@@ -50,7 +48,7 @@ class TypeSupport:
     @property
     def can_index(self) -> bool:
         """Whether this node sees each change of its records, which a storage server can make by itself."""
-        return not self.store.capabilities.is_remote
+        return bool(self.own.abilities & _SEARCH)
 
     def hear(self, before: int, flags: int) -> None:
         """Follow the flags of a peer's report."""
@@ -59,9 +57,7 @@ class TypeSupport:
 
     def update(self) -> None:
         """Look at the members again."""
-        self.own.flags &= ~_ENCODES_ANEW
-        if self.store.encodes_anew:
-            self.own.flags |= _ENCODES_ANEW
+        self.own.encodes_anew = self.store.encodes_anew
         everyone = [self.own.flags, *[peer.reported.flags for peer in self.peers]]
         self.may_splice = all([flags and not flags & _ENCODES_ANEW for flags in everyone])
         self.may_group_locks = all([flags & _GROUPS == _GROUPS for flags in everyone])

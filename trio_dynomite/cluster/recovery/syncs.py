@@ -82,7 +82,7 @@ class Syncs:
 
     def let_settle(self, primary: Peer, spans: Spans) -> None:
         """Like `let_finish`, until a primary that this node replaces has committed its last writes."""
-        if primary.is_serving and self.roster.own.flags & Ability.QUORUM_FRAMES:
+        if primary.is_serving and self.roster.own.abilities & Ability.QUORUM_FRAMES:
             self._unanswered.append(primary)
             self.roster.broadcasts.send(
                 primary, AwaitCommits(spans), lambda _: self._unanswered.remove(primary)

@@ -12,14 +12,11 @@ from typing import TYPE_CHECKING
 
 from attrs import define
 
-from trio_dynomite.protocol.frames import Condition
-
 if TYPE_CHECKING:
     from trio_dynomite.cluster.liveness.own_state import OwnState
     from trio_dynomite.storage.saving import OnSaved
     from trio_dynomite.turn import Turn
 
-_UNSAVED = int(Condition.UNSAVED)
 _AGAIN_S = 10.0
 """After a snapshot or a sync that has failed."""
 
@@ -45,14 +42,13 @@ class Unsaved:
         if (request := self.save or self.sync) is None:
             self._then()
         else:
-            self.own.flags |= _UNSAVED
+            self.own.is_unsaved = True
             self._requests, self._is_pending, self._again_s = self._requests + 1, True, inf
             request(partial(self._saved, self._requests))
 
     def tick(self, *, has_unstored: bool) -> None:
         """Update the report, and try again when that is due. `has_unstored` is as in `Store`."""
-        is_unsaved = self._is_pending or has_unstored
-        self.own.flags = self.own.flags & ~_UNSAVED | (_UNSAVED if is_unsaved else 0)
+        self.own.is_unsaved = self._is_pending or has_unstored
         if self.turn.mono_s >= self._again_s:
             self.copied(self._then)
 

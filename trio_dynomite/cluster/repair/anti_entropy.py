@@ -117,9 +117,8 @@ class AntiEntropy:
         broadcasts.listen_late(CompareBranches, self._on_branches)
         broadcasts.listen(AskSlotDigests, self._on_slots)
         broadcasts.listen_late(CompareKeys, self._on_keys)
-        if not self.roster.store.capabilities.is_remote:
+        if self.roster.own.abilities & Ability.PARTS:
             broadcasts.listen_late(ComparePart, self._on_part)
-            self.roster.own.flags |= int(Ability.PARTS)
 
     @property
     def is_under_way(self) -> bool:

@@ -52,7 +52,7 @@ class Partitions:
     def met(self, peer: Peer) -> None:
         """Note that a link has opened."""
         if all([one.is_open and not one.hints for one in self.roster.awake]):  # none has missed a write
-            self.roster.own.flags &= ~int(Condition.WAS_ALONE)
+            self.roster.own.was_alone = False
         self.conflicts.met(peer.node.id, is_far=self.roster.is_far(peer))
 
     def note_minority(self) -> None:
@@ -62,21 +62,16 @@ class Partitions:
         groups = self.roster.groups_of(me)
         is_alone = any([2 * len(present.intersection(names)) <= len(names) for names in groups])
         if is_alone:
-            own.flags |= int(Condition.WAS_ALONE)
+            own.was_alone = True
 
     def _had_minority(self, node_id: int) -> bool:
-        both = [
-            self.roster.own.flags,
-            *[peer.reported.flags for peer in self.roster.awake if peer.node.id == node_id],
-        ]
-        return any([flags & Condition.WAS_ALONE for flags in both])
+        theirs = [peer.reported.flags for peer in self.roster.awake if peer.node.id == node_id]
+        return self.roster.own.was_alone or any([flags & Condition.WAS_ALONE for flags in theirs])
 
     def stored(self) -> dict[str, Any]:
         """What must outlive this run."""
         own = self.roster.own
-        return {"was_alone": bool(own.flags & Condition.WAS_ALONE)} | self.conflicts.stored(
-            own.ring.nodes.values()
-        )
+        return {"was_alone": own.was_alone} | self.conflicts.stored(own.ring.nodes.values())
 
     def recall(self, kept: dict[str, Any]) -> None:
         """Read what `stored` has returned.

@@ -28,7 +28,6 @@ from trio_dynomite.coordinator.requests.internal_commands import TRANSACTION, ne
 from trio_dynomite.data.databases import is_never_evicted
 from trio_dynomite.data.record import is_live
 from trio_dynomite.protocol.calls import KeysRead
-from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.protocol.replies import error
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.expiry import expire
@@ -120,7 +119,6 @@ class Eviction:
 
     def __attrs_post_init__(self) -> None:
         self.remote_reads = RemoteReads(self.keyspace, self.turn, self.table, self.broadcasts)
-        self.garbage.roster.own.flags |= int(Ability.EVICTS)
 
     @property
     def store(self) -> Store:

@@ -37,8 +37,7 @@ class FullMemory:
     @property
     def is_busy(self) -> bool:
         """Whether there is something to report or to decide."""
-        was_near = bool(self.roster.own.flags & _NEAR_LIMIT)
-        return self._due_s < inf or was_near != self._is_near_limit
+        return self._due_s < inf or self.roster.own.is_near_limit != self._is_near_limit
 
     @property
     def is_nearly_full(self) -> bool:
@@ -52,8 +51,7 @@ class FullMemory:
     def tick(self) -> None:
         """Compare this node with the other replicas."""
         own, eviction, now_s = self.roster.own, self.eviction, self.roster.turn.mono_s
-        is_near = self._is_near_limit
-        own.flags = own.flags & ~_NEAR_LIMIT | _NEAR_LIMIT * is_near
+        own.is_near_limit = is_near = self._is_near_limit
         has_successor = is_near and self._has_successor()
         if eviction.refuses_writes:
             eviction.was_full = True

@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
 _KEEPS_GRANTS = int(Ability.REQUEST_IDS)
-_NO_ACKS, _ONLY_QUORUMS = int(Condition.NO_ACKS), int(Condition.ONLY_QUORUMS)
+_NO_ACKS = int(Condition.NO_ACKS)
 
 
 @define(eq=False)
@@ -56,7 +56,7 @@ class LeasedReads:
         if replica_set.read_shortfall[Level.DC_QUORUM]:
             return -inf
         roster, store = self.roster, self.roster.store
-        is_replicated = roster.own.flags & _ONLY_QUORUMS or replica_set.sent.acks >= replica_set.others_needed
+        is_replicated = roster.own.has_only_quorums or replica_set.sent.acks >= replica_set.others_needed
         if not is_replicated or self.uncommitted.is_writing(replica_set):
             return -inf
         if store.capabilities.is_remote or store.health.has_unstored:

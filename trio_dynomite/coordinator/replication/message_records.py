@@ -57,8 +57,6 @@ class MessageRecords:
     """For the number of a replica set, a name without a record that had its position."""
 
     def __attrs_post_init__(self) -> None:
-        if self.roster.own.flags & Ability.QUORUM_FRAMES:
-            self.roster.own.flags |= Ability.MESSAGE_RECORDS
         self.roster.broadcasts.listen_late(
             AskMessages, lambda acceptor, call, answer: self.look_up(acceptor.peer.name, call, answer)
         )

@@ -228,7 +228,7 @@ class UncommittedTails:
             if tail.is_in_minority and not was_in_minority:
                 self._wake()
             judges = self._judges(tail)
-            may_guard = self.roster.own.flags & Ability.QUORUM_FRAMES
+            may_guard = self.roster.own.abilities & Ability.QUORUM_FRAMES
             if not (judges and may_guard) or self._ends_deadlock(tail):
                 self._end(tail, "doubt.kept")
             elif not tail.is_asking and self.roster.turn.mono_s >= tail.next_s:

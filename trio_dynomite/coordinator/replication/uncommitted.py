@@ -30,8 +30,6 @@ from trio_dynomite.model import NodeState
 from trio_dynomite.native.steps import Step, filled
 from trio_dynomite.protocol.calls import AwaitCommits, Confirm
 from trio_dynomite.protocol.frames import (
-    Ability,
-    Condition,
     decode_body,
     encode,
     encode_body,
@@ -49,7 +47,6 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
     from trio_dynomite.coordinator.routing.table import RoutingTable
 
-_NOT_ONLY_QUORUMS = ~int(Condition.ONLY_QUORUMS)
 _STANDBY = NodeState.STANDBY
 _REPLIES_KEPT = 5
 """For so many request timeouts. On an overloaded machine, a request has up to five."""
@@ -92,9 +89,6 @@ class UncommittedWrites(WriteGate):
 
     def __attrs_post_init__(self) -> None:
         self._pending = self.in_flight.uncommitted
-        able = self.roster.store.capabilities
-        if able.is_scannable and able.has_stamps:  # caches cannot copy a primary's records
-            self.roster.own.flags |= Ability.QUORUM_FRAMES | Ability.REQUEST_IDS
         self.roster.broadcasts.listen_late(Confirm, self._on_confirm)
         self.roster.broadcasts.listen_late(AwaitCommits, self._on_await_commits)
 
@@ -105,7 +99,7 @@ class UncommittedWrites(WriteGate):
         # A majority has the commit log's effects already.
         if not (self._has_written_alone or batch.is_all_quorum or batch.origin):
             self._has_written_alone = self.tails.has_changed = True
-            self.roster.own.flags &= _NOT_ONLY_QUORUMS
+            self.roster.own.has_only_quorums = False
         queue = self._pending.get(replica_set)
         if queue is None and not (batch.quorum_writes and replica_set.has_quorum_frames):
             if replica_set.is_unresolved:
@@ -382,7 +376,7 @@ class UncommittedWrites(WriteGate):
         if stored := store.metadata.uncommitted():
             tails, terms, *more = decode_body(stored)
             if more and more[0]:
-                self.roster.own.flags &= _NOT_ONLY_QUORUMS
+                self.roster.own.has_only_quorums = False
             store.rollback_log.load(more[1] if more[1:] else [])
             self.tails.terms.load(terms)
             for packed, replies in zip_longest(tails, more[2] if more[2:] else []):

@@ -154,7 +154,7 @@ class ReplicaSet:
         self.serves = self.is_replica and fitness.may_serve and not self._is_filling(self.me, fitness)
         self._count_replicas(own)
         self.has_quorum_frames = (
-            bool(own.flags & Ability.QUORUM_FRAMES) and len(self.order) >= QUORUM_FRAMES_FROM
+            bool(own.abilities & Ability.QUORUM_FRAMES) and len(self.order) >= QUORUM_FRAMES_FROM
         )
         self.check_ready()
 

@@ -19,7 +19,7 @@ def test_older_peer_is_refused_in_both_directions(flags: int) -> None:
     cluster.kill("c1")
 
     cluster.start("c1")
-    cluster._node("c1").coordinator.own.flags = flags
+    cluster._node("c1").coordinator.own.abilities = flags
     cluster.wait(3)
 
     assert WAY in cluster.why_not_ready("c1")

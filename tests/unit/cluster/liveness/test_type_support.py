@@ -26,7 +26,7 @@ def test_replica_with_other_bytes_of_the_same_version_fetches_the_document(uses_
 def test_member_that_cannot_index_is_named():
     cluster = SimCluster.started(seed=3)
     assert "search" in str(cluster.ask("a1", "MODULE LIST"))
-    cluster._node("c1").coordinator.own.flags &= ~Ability.SEARCH
+    cluster._node("c1").coordinator.own.abilities &= ~Ability.SEARCH
     cluster.wait(2)
     assert cluster.ask("a1", "FT.CREATE items SCHEMA color TAG").endswith("which c1 lacks")
     assert "search" not in str(cluster.ask("a1", "MODULE LIST"))

@@ -73,7 +73,7 @@ def test_one_comparison_repairs_a_busy_slot(
     here, there = (node.coordinator for node in simulation.nodes.values())
     slot = here.store.slot_of(KEYS[0])
     for coordinator, lost in ((here, lost_here), (there, lost_there)):
-        coordinator.own.flags &= ~0 if has_parts else ~Ability.PARTS
+        coordinator.own.abilities &= ~0 if has_parts else ~Ability.PARTS
         for key in lost:
             coordinator.store.forget(slot, key)
     simulation.run_for(1.0)

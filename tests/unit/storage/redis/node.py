@@ -21,9 +21,9 @@ from trio_dynomite.storage.memory import MemoryStore
 from trio_dynomite.storage.native_keyspace import keyspace_class
 from trio_dynomite.storage.redis.driver import RedisDriver
 from trio_dynomite.storage.remote.listed import ListedStore
-from trio_dynomite.topology.partitioner import make
 from trio_dynomite.storage.remote.store import RemoteStore
 from trio_dynomite.storage.store import Store
+from trio_dynomite.topology.partitioner import make
 
 SLOT_OF = make("slots", "{}").slot
 NOW = 7_258_118_400_000
