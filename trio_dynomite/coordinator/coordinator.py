@@ -177,12 +177,14 @@ class Coordinator:
         """Return the steps that end a turn: write to storage, and send what was collected."""
         roster, executor = self.roster, self.executor
         return [
+            (self.serving.go_on, filled(self.serving, "waiting")),
             (self.written_keys.end_turn, present(self.store, "written")),
             *self.uncommitted.last_steps(),
             (self.store.commit, []),
             (self.early.answer, filled(self.early, "merged")),
             (self.sender.end_turn, filled(self.sender, "dirty")),
             (self.messages.publish, filled(self.messages, "waiting")),
+            (self.serving.before_flush, filled(self.serving, "waiting")),
             (roster.flush, filled(roster, "unflushed_links unflushed_acceptors")),
             (executor.end_turn, filled(executor, "found_in_turn listed_in_turn")),
         ]

@@ -271,3 +271,62 @@ def test_every_promise_is_kept_while_all_nodes_return_what_they_may(kind, monkey
     monkeypatch.setattr(serving, "_CROWDED_BYTES", -1)
 
     check_all(kind, range(FIRST, FIRST + KIND_SEEDS), SHORT)
+
+
+@pytest.mark.parametrize(
+    "kind", ["proxied", *[pytest.param(one, marks=pytest.mark.thorough) for one in ("moving", "spanning")]]
+)
+def test_every_promise_is_kept_while_groups_wait_for_each_other(kind, monkeypatch) -> None:
+    monkeypatch.setattr(serving, "_PEER_BYTES", 0)
+
+    check_all(kind, range(FIRST, FIRST + KIND_SEEDS), SHORT)
+
+
+@pytest.fixture
+def most_under_way(monkeypatch) -> list[int]:
+    """The most bytes that the requests of all peers had under way when a group began."""
+    most, serve = [0], serving.Serving._serve
+
+    def watched(self, *arguments):
+        most[0] = max(most[0], sum([acceptor.under_way for acceptor in self.roster.acceptors]))
+        serve(self, *arguments)
+
+    monkeypatch.setattr(serving.Serving, "_serve", watched)
+    return most
+
+
+@with_and_without_core
+@pytest.mark.parametrize(
+    "requests",
+    [["LPOP QUEUE 4"], ["MULTI", "INCR {QUEUE}n", "LRANGE QUEUE -4 -1", "EXEC"], ["LRANGE QUEUE -4 -1"]],
+)
+@pytest.mark.parametrize("proxies", ["p1", "p1 p2 p3 p4 p5 p6 p7 p8 p9 p10"])
+def test_many_clients_with_one_long_reply_each_take_turns(
+    uses_core, requests, proxies, most_under_way, monkeypatch
+) -> None:
+    monkeypatch.setattr(serving, "_NODE_BYTES", 6 * MB)
+    cluster = SimCluster.started(settings={"cluster.primaries": "one rack"}, uses_core=uses_core)
+    cluster.start_proxies(proxies)
+    cluster.ask_each("a1", [["RPUSH", "q", job] for job in LONG_JOBS])
+    clients = [cluster.connect(name) for name in (proxies.split() * 10)[:10]]
+
+    sent = [client.send(*[one.replace("QUEUE", "q") for one in requests]) for client in clients]
+    cluster.wait(1.0)
+
+    jobs = [replies[-1][-1] if len(requests) > 1 else replies[0] for replies in sent]
+    is_popped = requests[0].startswith("LPOP")
+    assert sorted(job for four in jobs for job in four) == (
+        LONG_JOBS if is_popped else sorted(LONG_JOBS[-4:] * 10)
+    )
+    assert most_under_way[0] < 7 * MB
+
+
+def test_request_that_finds_no_room_in_time_is_refused_and_has_not_run(monkeypatch) -> None:
+    cluster = SimCluster.started(settings={"cluster.primaries": "one rack"})
+    cluster.start_proxies("p1")
+
+    with monkeypatch.context() as patch:
+        patch.setattr(serving, "_PEER_BYTES", -1)
+        assert cluster.ask("p1", "INCR n").startswith("OVERLOADED")
+
+    assert cluster.ask("p1", "INCR n") == 1

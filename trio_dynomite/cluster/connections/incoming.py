@@ -256,7 +256,6 @@ class Incoming:
         return acceptor
 
     def _on_run(self, acceptor: Acceptor, run: Run) -> None:
-        acceptor.count_unsent()
         self.roster.coordinator.calls.serve(acceptor, run.entries)
 
     def _on_ping(self, acceptor: Acceptor, ping: Ping) -> None:

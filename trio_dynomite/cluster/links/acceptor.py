@@ -73,7 +73,7 @@ class Acceptor:
     _results: list[Result] = field(factory=list)
     _answers: list[AnswerEntry] = field(factory=list)
     unsent: int = field(default=0, init=False)
-    """Bytes that their requests have made, plus the output that was unsent when the last requests arrived."""
+    """Bytes that the requests of this turn's answers have made."""
     unanswered: int = field(default=0, init=False)
     """Bytes that requests have made which still wait for other replicas."""
 
@@ -86,19 +86,15 @@ class Acceptor:
         """Report the new ring; later answers are based on it."""
         self.write(self.report(self.peer))
 
-    def count_unsent(self) -> None:
-        """Let the unsent output count for `is_full`, since more requests have come."""
-        self.unsent += self.pipe.unsent
-
     def send_busy(self) -> None:
         """Tell the peer during long work that this node is alive."""
         if self.pinged_s:  # so it has the WELCOME
             self.pipe.send_ahead(Busy().encoded())
 
     @property
-    def is_full(self) -> bool:
-        """Whether too many replies are unsent to serve more requests."""
-        return self.unsent > self.settings.peer_output_max
+    def under_way(self) -> int:
+        """The bytes that the peer's requests have made, and that this node still holds."""
+        return self.unsent + self.unanswered + self.pipe.unsent
 
     def unless_outdated(self, reply: Any) -> Any:
         """Return an answer, but None for NOREPLICAS if the peer may know better who is up."""

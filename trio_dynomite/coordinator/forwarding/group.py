@@ -144,7 +144,7 @@ class Group(Struct, eq=False):
             self.replied(failure, clock)
 
     def _repeat_late(self, answer: Sequence[bytes], clock: int) -> None:
-        """Have the requests sent again whose time long work has taken. The peer cannot return only some.
+        """Have the requests sent again whose time long work has taken.
 
         Reads are all repeated, which keeps their order."""
         replies = [UNDONE if is_undone(one) and is_failure(one) else one for one in answer]

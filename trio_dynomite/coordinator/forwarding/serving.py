@@ -1,10 +1,16 @@
-"""Serve the requests that peers forward to this node."""
+"""Serve the requests that peers forward to this node.
 
+A short request can make many megabytes. So no group runs while earlier ones have too many under way. If its
+sender can postpone it, it is returned (`requests/postponed.py`). Otherwise it waits here, with all that follow
+on its connection, until there is room or its deadline has passed.
+"""
+
+from collections import deque
 from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from attrs import define
+from attrs import define, field
 
 from trio_dynomite.cluster.links.acceptor import Answer
 from trio_dynomite.cluster.links.packed import size_of
@@ -20,6 +26,7 @@ from trio_dynomite.coordinator.forwarding.parts import (
     spec_of,
     undone,
 )
+from trio_dynomite.coordinator.limits.load import overloaded
 from trio_dynomite.coordinator.requests.internal_commands import INTERNAL, uses_of
 from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.coordinator.requests.request import NOBODY, Request
@@ -50,8 +57,12 @@ _JUST_MS = 250
 _OVERTAKEN_S = 0.1
 """How long after a peer has reported its ring requests may arrive that it routed by the one before."""
 _CROWDED_BYTES = RECORDS_BYTES // 4
-"""With more replies, effects and loaded records under way for a peer, its requests are returned
-(`requests/postponed.py`). Each is copied several times, and replicas must keep the replies of writes."""
+"""With more replies, effects and loaded records under way for a peer, its requests are returned. Each is copied
+several times, and replicas must keep the replies of writes."""
+_PEER_BYTES, _NODE_BYTES = _CROWDED_BYTES, 64 << 20
+"""With more for one peer or for all, the other requests wait."""
+_LIGHT_BYTES, _SHARE_MAX = 64 << 10, _NODE_BYTES // 4
+"""What counts for all: not the many peers that have little, and not all of one that does not read."""
 _POSTPONES = int(Ability.POSTPONES)
 
 
@@ -127,6 +138,9 @@ class Serving:
     update_time: Callable[[], None]
     bundles: Callable[[], Bundles | None] = lambda: None
     """Returns what runs groups in the native core, if that may run any now."""
+    waiting: dict[Acceptor, deque[GroupEntry]] = field(factory=dict, init=False)
+    """The groups that wait for room. The connection that was served last is last."""
+    _heavy: list[Acceptor] = field(factory=list, init=False)
 
     def keys_to_fetch(self, groups: list[GroupEntry]) -> list[bytes]:
         """Return the keys of some groups, or at least those that this node must fetch."""
@@ -147,34 +161,68 @@ class Serving:
     def serve_groups(self, acceptor: Acceptor, groups: Groups) -> None:
         """Serve the groups of one GROUPS frame, if this node can do so alone now."""
         self.update_time()
-        acceptor.count_unsent()
-        refused, revoked, turn = acceptor.refused, self.roster.revoked, self.turn
         for group in groups.entries:
-            lane, request_id, late_ms = group.lane, group.request_id, turn.steady_ms - group.until_ms
-            answer = Served(acceptor, group.number, 0, lane, group.again, turn.mono_s - late_ms / 1000)
-            if 0 <= late_ms < _JUST_MS and not _was_busy(self.roster):
-                # An answer, and no refusal, which would hold up those behind it until they are late as well.
-                reason = f"the request reached {self.name} too late"
-                answer.have(0, [undone(args, reason) for args in group.requests])
-            elif (
-                late_ms >= 0
-                or acceptor.is_full  # when the peer reads this refusal, there is room again
-                or (request_id and request_id in revoked)
-                or (lane and refused.get(lane, -1) >= group.again)
-                or self._is_untimely(acceptor.peer, group)
-            ):
-                answer.refuse()
-            elif _is_crowded(acceptor) and _may_return(acceptor, group):
-                answer.stop_lane()
-                answer.have(0, [])
-            else:
-                if request_id:
-                    answer.request_id = RequestId(request_id, acceptor, revoked)
-                if lane:
-                    refused.pop(lane, None)
-                if group.may_wait or (lane and (held := acceptor.passed_on.get(lane)) and held.are_busy):
-                    answer.lanes = _lanes_of(acceptor, lane, stays=not group.may_wait)
-                self._serve(answer, (group.read_level, group.write_level, group.resp), group.requests)
+            if acceptor in self.waiting or not self._take(acceptor, group):
+                self.waiting.setdefault(acceptor, deque()).append(group)
+
+    def go_on(self) -> None:
+        """Serve the waiting groups that have room now, or are late. Each turn looks at them."""
+        self.update_time()
+        for acceptor, groups in list(self.waiting.items()):
+            count = len(groups)
+            while groups and not acceptor.is_closed and self._take(acceptor, groups[0]):
+                groups.popleft()
+            if acceptor.is_closed or not groups:
+                del self.waiting[acceptor]
+            elif len(groups) < count:
+                self.waiting[acceptor] = self.waiting.pop(acceptor)
+
+    def before_flush(self) -> None:
+        """Ask for another turn if answers leave in this one. If the sockets take all, nothing else would."""
+        if any([acceptor.unsent for acceptor in self._heavy]):
+            self.turn.soon(lambda: None)
+
+    def _take(self, acceptor: Acceptor, group: GroupEntry) -> bool:
+        """Run a group, or answer that it has not run. False: it must wait."""
+        refused, revoked, turn = acceptor.refused, self.roster.revoked, self.turn
+        lane, request_id, late_ms = group.lane, group.request_id, turn.steady_ms - group.until_ms
+        answer = Served(acceptor, group.number, 0, lane, group.again, turn.mono_s - late_ms / 1000)
+        under_way = acceptor.under_way
+        if 0 <= late_ms < _JUST_MS and not _was_busy(self.roster):
+            # An answer, and no refusal, which would hold up those behind it until they are late as well.
+            answer.have(0, [self._too_late(acceptor, args) for args in group.requests])
+        elif (
+            late_ms >= 0
+            or (request_id and request_id in revoked)
+            or (lane and refused.get(lane, -1) >= group.again)
+            or self._is_untimely(acceptor.peer, group)
+        ):
+            answer.refuse()
+        elif under_way > _CROWDED_BYTES and _may_return(acceptor, group):
+            answer.stop_lane()
+            answer.have(0, [])
+        elif under_way > _PEER_BYTES or (self._heavy and self._bytes_of_all() > _NODE_BYTES):
+            return False
+        else:
+            if request_id:
+                answer.request_id = RequestId(request_id, acceptor, revoked)
+            if lane:
+                refused.pop(lane, None)
+            if group.may_wait or (lane and (held := acceptor.passed_on.get(lane)) and held.are_busy):
+                answer.lanes = _lanes_of(acceptor, lane, stays=not group.may_wait)
+            self._serve(answer, (group.read_level, group.write_level, group.resp), group.requests)
+            if acceptor.unsent + acceptor.unanswered > _LIGHT_BYTES and acceptor not in self._heavy:
+                self._heavy.append(acceptor)
+        return True
+
+    def _too_late(self, acceptor: Acceptor, args: list[bytes]) -> bytes:
+        if acceptor in self.waiting:
+            return overloaded(f"{self.name} has too many long replies to send")
+        return undone(args, f"the request reached {self.name} too late")
+
+    def _bytes_of_all(self) -> int:
+        self._heavy = [one for one in self._heavy if not one.is_closed and one.under_way > _LIGHT_BYTES]
+        return sum([min(one.under_way, _SHARE_MAX) for one in self._heavy])
 
     def _serve(self, answer: Served, options: RequestOptions, requests: Any) -> None:
         """Run a group that is accepted. Several requests run together, or are refused."""
@@ -317,7 +365,7 @@ class Serving:
         asked = sum(map(size_of, requests)) if type(requests) is list else requests.size
         is_apart = is_apart or self.router.keyspace.store.capabilities.is_remote
         for args in requests[len(here.replies) :]:
-            if here.replies and _is_crowded(acceptor) and _postpones(acceptor):
+            if here.replies and acceptor.under_way > _CROWDED_BYTES and _postpones(acceptor):
                 answer.stop_lane()
                 break
             here.request_id = answer.request_id and answer.request_id.of(len(here.replies))
@@ -330,16 +378,12 @@ class Serving:
         here.ran()
 
 
-def _is_crowded(acceptor: Acceptor) -> bool:
-    return acceptor.unsent + acceptor.unanswered > _CROWDED_BYTES
-
-
 def _postpones(acceptor: Acceptor) -> bool:
     return bool(acceptor.peer.reported.flags & _POSTPONES)
 
 
 def _may_return(acceptor: Acceptor, group: GroupEntry) -> bool:
-    """Whether a whole group may be returned. The first one of a lane that comes again must run."""
+    """Whether a whole group may be returned. The first one of a lane that comes again keeps its place."""
     if group.lane:
         return _postpones(acceptor) and group.lane not in acceptor.refused
     return bool(group.again)

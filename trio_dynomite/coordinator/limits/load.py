@@ -67,6 +67,9 @@ class Load:
 
 
 def _refusal(what: str, limit: str) -> bytes:
-    return error(
-        f"OVERLOADED {what} under way on this node, its limit (limits.{limit}); nothing was done, try again"
-    )
+    return overloaded(f"{what} under way on this node, its limit (limits.{limit})")
+
+
+def overloaded(reason: str) -> bytes:
+    """Return the error for a request that found no room."""
+    return error(f"OVERLOADED {reason}; nothing was done, try again")

@@ -2,7 +2,7 @@
 
 So a node that has many replies and effects under way for a peer **returns** its further requests without
 running them (`forwarding/serving.py`). They are then **postponed**: they have no deadline, and are sent again
-when their client has room for the replies. The first one that is sent again always runs.
+when their client has room for the replies. The first one that is sent again waits at that node, if it must.
 
 Writes, and the reads behind them, stay in their lane, which keeps their order. Other reads are in no lane.
 Those of one key must still run in order. So the later reads on that replica set are postponed, too, even if

@@ -301,21 +301,6 @@ def test_drained_peer_stays_connected_but_is_no_longer_primary() -> None:
     assert all(replica_set.is_primary for replica_set in pair.coordinators[A].table.replica_sets)
 
 
-def test_peer_with_too_many_unread_replies_gets_its_requests_back_and_sends_them_again() -> None:
-    pair, _, _ = acquainted()
-    key = pair.key_led_by(B)
-    pair.call(B, Level.DC_ONE, b"SET", key, b"x" * 1000)
-    pair.settle()
-    pair.coordinators[B].roster.settings.peer_output_max = 3000
-    replies = [pair.call(A, Level.DC_ONE, b"APPEND", key, b"") for _ in range(3)]
-    reads = [pair.call(A, Level.DC_ONE, b"GETEX", key, b"PERSIST") for _ in range(6)]
-    pair.settle()
-
-    assert [reply[0][:1] for reply in replies] == [b":"] * 3
-    assert [reply[0][:11] for reply in reads] == [b"$1000\r\nxxxx"] * 6
-    assert pair.coordinators[A].counters.forwarded > len(replies) + len(reads)
-
-
 @pytest.mark.parametrize("step_bytes", [1000, 0])
 def test_link_stays_while_a_long_frame_trickles_through_buffers(step_bytes: int) -> None:
     pair, there, back = acquainted()
