@@ -9,6 +9,7 @@ from tests.items import SHARDED
 from tests.sim.test_storms import FIRST, KIND_SEEDS, check_all
 from trio_dynomite.cluster.links.link import Link
 from trio_dynomite.coordinator.forwarding import serving
+from trio_dynomite.coordinator.locks.txn_coordinator import TxnCoordinator
 from trio_dynomite.coordinator.requests import postponed
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.storage.rocksdb.records import Book
@@ -319,6 +320,23 @@ def test_many_clients_with_one_long_reply_each_take_turns(
         LONG_JOBS if is_popped else sorted(LONG_JOBS[-4:] * 10)
     )
     assert most_under_way[0] < 7 * MB
+
+
+def test_cross_shard_transactions_with_long_replies_take_turns(monkeypatch) -> None:
+    cluster, sizes, commit = SimCluster.started(SHARDED), [], TxnCoordinator._commit
+    first, second = cluster.key_of("a1"), cluster.key_of("a2")
+    cluster.ask("a1", ["SET", first, "x" * MB])
+
+    def watched(self, ledger, done):
+        sizes.append(len(done))
+        commit(self, ledger, done)
+
+    monkeypatch.setattr(TxnCoordinator, "_commit", watched)
+    sent = [cluster.connect("b1").send("MULTI", f"INCR {second}", f"GET {first}", "EXEC") for _ in range(12)]
+    cluster.wait(1.0)
+
+    assert sorted(replies[-1] for replies in sent) == [[count, "x" * MB] for count in range(1, 13)]
+    assert max(sizes) == 4
 
 
 def test_request_that_finds_no_room_in_time_is_refused_and_has_not_run(monkeypatch) -> None:

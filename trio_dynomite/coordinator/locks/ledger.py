@@ -92,6 +92,8 @@ class Ledger:
     """Whether a majority has the commit log as this term has found it."""
     call_s: float = 0.0
     """How long the slower of the recent calls that were served took."""
+    reply_bytes: int = 0
+    """Of the requests that have run, and wait for their commit."""
     _term: Term = field(init=False)
     _has_failed: bool = False
     _epoch: bytes = field(init=False)

@@ -40,8 +40,8 @@ from trio_dynomite.coordinator.requests.internal_commands import (
     is_large,
     note_passed,
 )
-from trio_dynomite.coordinator.requests.request import over_limit
-from trio_dynomite.coordinator.requests.request_id import UNDONE
+from trio_dynomite.coordinator.requests.request import NOBODY, over_limit
+from trio_dynomite.coordinator.requests.request_id import RECORDS_BYTES, UNDONE
 from trio_dynomite.coordinator.requests.safe_levels import compare_keys
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.calls import Recall, Source
@@ -77,6 +77,8 @@ _FORESEEN_MAX = 6
 those of the requests before it. A try costs a fifth of the round of locks that it may save."""
 _WINDOWS = 4
 """The oldest collecting request has so many windows under way, so that its participants need not wait."""
+_REPLY_BYTES = RECORDS_BYTES // 4
+"""While longer replies wait for their commit, no further request runs. Replicas must keep them, too."""
 
 
 @define(eq=False)
@@ -320,7 +322,7 @@ class TxnCoordinator:
             with self.messages.gathering(replica_set.batch, is_wanted=True, with_events=True) as run.messages:
                 for publish in run.events:
                     publish()
-        ledger.commit(partial(self._committed, done))
+        ledger.commit(partial(self._committed, ledger, done))
         for _, job, run in done:
             if job.request_id is not None:
                 job.request_id.record(replica_set.batch, [run.reply])
@@ -374,6 +376,8 @@ class TxnCoordinator:
             if refusal is not None:
                 job.done(refusal)
             return refusal is not None
+        if ledger.reply_bytes > _REPLY_BYTES:
+            return False
         spec, args = inner_of(job.args[1:])
         is_full = ledger.is_full(job.keys)
         if self.post.roster.store.health.failure is not None:
@@ -398,6 +402,7 @@ class TxnCoordinator:
             job.done(run)
             return True
         ledger.add(run)
+        ledger.reply_bytes += len(run.reply)
         if not (job.is_offered or job.groups or len(run.keys) > WINDOW):
             self._hot_keys.note_use(run.keys.keys())
         note_passed(self.router.keyspace, job.name)
@@ -405,7 +410,7 @@ class TxnCoordinator:
         self._stay_alive(job)
         job.advanced()
         # Its deadline keeps this object for a while.
-        job.args, job.keys, job.groups, job.extents = [], {}, None, {}
+        job.args, job.keys, job.groups, job.extents, job.waiter = [], {}, None, {}, NOBODY
         return True
 
     def _run_on_copies(
@@ -506,7 +511,10 @@ class TxnCoordinator:
         elif job.search is not None and depth is not None and job.search.note(depth, now_s):
             job.advanced()
 
-    def _committed(self, done: list[tuple[Waiter, Job, Run]], failure: bytes) -> None:
+    def _committed(self, ledger: Ledger, done: list[tuple[Waiter, Job, Run]], failure: bytes) -> None:
+        if ledger.reply_bytes > _REPLY_BYTES:
+            self.wake()
+        ledger.reply_bytes -= sum([len(run.reply) for _, _, run in done])
         for waiter, job, run in done:
             if failure:
                 for message in run.messages:
