@@ -6,8 +6,8 @@ from math import copysign
 from xxhash import xxh3_64_digest, xxh3_64_intdigest
 
 from trio_dynomite.data.cells import Element, score_of
+from trio_dynomite.data.codec import decode_record, encode_record, score_in, sortable
 from trio_dynomite.data.record import EXPIRY, STAMP, VALUE, Record, digest, tombstone
-from trio_dynomite.storage.codec import decode_record, encode_record, score_in, sortable
 from trio_dynomite.storage.rocksdb.deferred import Pair
 from trio_dynomite.storage.rocksdb.disk import BODY_PREFIX_BYTES
 

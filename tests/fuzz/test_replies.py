@@ -9,11 +9,11 @@ import pytest
 from tests.fuzz.spoiling import fuzz
 from tests.fuzz.streams import Reader, found
 from tests.unit.storage.servers.wire import Wire
+from trio_dynomite.data.codec import encode_record
 from trio_dynomite.data.record import Record, digest
 from trio_dynomite.protocol.memcached_replies import MetaReplyScanner
 from trio_dynomite.protocol.replies import NULL, array, bulk, bulk_array
 from trio_dynomite.protocol.resp_replies import ReplyScanner
-from trio_dynomite.storage.codec import encode_record
 from trio_dynomite.storage.memcached.driver import MemcachedDriver
 from trio_dynomite.storage.redis.cells import encode_cell
 from trio_dynomite.storage.redis.driver import RedisDriver

@@ -1,8 +1,10 @@
 """Imports run one way: a folder imports only those below it, for type checking as well."""
 
+import re
+
 import pytest
 
-from tests.tidy.source import modules
+from tests.tidy.source import PACKAGE, ROOT, modules
 
 LAYERS: tuple[tuple[frozenset[str], ...], ...] = (
     (frozenset({"wording"}),),
@@ -87,6 +89,17 @@ def test_imports_point_one_way() -> None:
         if not imported.startswith("!") and not may_import(module.part, imported.partition(".")[0])
     }
     assert not wrong
+
+
+def test_the_native_core_imports_only_lower_layers() -> None:
+    imported = {
+        part
+        for path in (ROOT / PACKAGE / "native").glob("*.p[yx][xdi]")
+        if path.suffix != ".pyi"
+        for part in re.findall(rf"from {PACKAGE}\.(\w+)", path.read_text("utf-8"))
+    }
+    assert {"data", "native"} <= imported
+    assert not [part for part in imported if not may_import("native", part)]
 
 
 @pytest.mark.parametrize("part", FOLDERS)

@@ -26,7 +26,7 @@ from trio_dynomite.native.records cimport (
 )
 from trio_dynomite.native.varints cimport Text
 
-cdef enum:  # as in `storage/codec.py` and `storage/rocksdb/packing.py`
+cdef enum:  # as in `data/codec.py` and `storage/rocksdb/packing.py`
     KEY_AT = 3
     VALUE_AT = 13
     BODY_AT = 14

@@ -2,8 +2,6 @@
 #
 # A channel keeps its state, so Python takes over at any point.
 
-from trio_dynomite.network.hub import channel as _channel
-
 cdef extern from *:
     """
     static inline Py_ssize_t offset_of_slot(PyObject* descriptor) {
@@ -25,14 +23,23 @@ cdef inline Field at_offset(owner, size_t offset) noexcept:
     return <Field>(<char*><PyObject*>owner + offset)
 
 
-cdef object _Channel = _channel.Channel, _READING = _channel.READING
-cdef size_t _FD = offset_of(_Channel, "fd"), _TRAFFIC = offset_of(_Channel, "traffic")
-cdef size_t _CLIENT = offset_of(_Channel, "client"), _MARKED = offset_of(_Channel, "marked")
-cdef size_t _OUT = offset_of(_Channel, "_out"), _WAITING = offset_of(_Channel, "_waiting")
-cdef size_t _IS_TOUCHED = offset_of(_Channel, "_is_touched"), _IS_CLOSED = offset_of(_Channel, "is_closed")
-cdef size_t _PENDING = offset_of(_Channel, "_pending"), _TRICKLE = offset_of(_Channel, "_trickle")
-cdef size_t _CLOSING = offset_of(_Channel, "_closing"), _WATCHED = offset_of(_Channel, "_watched")
+cdef object _Channel, _READING
+cdef size_t _FD, _TRAFFIC, _CLIENT, _MARKED, _OUT, _WAITING, _IS_TOUCHED, _IS_CLOSED, _PENDING, _TRICKLE
+cdef size_t _CLOSING, _WATCHED
 cdef Buffer _joined
+
+
+def learn_channels(kind, reading) -> None:
+    """Take the class of channels, and what one watches that only reads. Until then, Python serves them all."""
+    global _Channel, _READING, _FD, _TRAFFIC, _CLIENT, _MARKED, _OUT, _WAITING, _IS_TOUCHED, _IS_CLOSED, _PENDING
+    global _TRICKLE, _CLOSING, _WATCHED
+    _FD, _TRAFFIC = offset_of(kind, "fd"), offset_of(kind, "traffic")
+    _CLIENT, _MARKED = offset_of(kind, "client"), offset_of(kind, "marked")
+    _OUT, _WAITING = offset_of(kind, "_out"), offset_of(kind, "_waiting")
+    _IS_TOUCHED, _IS_CLOSED = offset_of(kind, "_is_touched"), offset_of(kind, "is_closed")
+    _PENDING, _TRICKLE = offset_of(kind, "_pending"), offset_of(kind, "_trickle")
+    _CLOSING, _WATCHED = offset_of(kind, "_closing"), offset_of(kind, "_watched")
+    _Channel, _READING = kind, reading
 
 
 cdef inline bint _is_plain(channel) except -1:

@@ -1,4 +1,4 @@
-"""The usual records of a snapshot (`storage/snapshot.py`), as `storage/codec.py` encodes them.
+"""The usual records of a snapshot (`storage/snapshot.py`), as `data/codec.py` encodes them.
 
 A page has keys and their encoded records in turn. Python does the records that these functions leave.
 """

@@ -7,6 +7,8 @@ from trio_dynomite.native.core import Core
 from trio_dynomite.native.tls import Tls
 from trio_dynomite.server.connection.connection import Runner
 
+def learn_channels(kind: type, reading: object) -> None: ...
+
 class Loop:
     def __init__(
         self,

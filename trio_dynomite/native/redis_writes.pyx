@@ -74,7 +74,7 @@ cdef int _pack_number(Buffer* buffer, Stamp stamp) except -1:
 
 
 cdef int _pack_sum(Buffer* buffer, Sum total) except -1:
-    """As `signed` in `storage/codec.py`."""
+    """As `signed` in `data/codec.py`."""
     cdef uint8_t[25] packed
     cdef size_t at
     packed[0] = 0

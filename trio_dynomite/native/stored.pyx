@@ -4,7 +4,7 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
 from libc.stdint cimport uint8_t, uint64_t
 from libc.string cimport memcpy
 
-from trio_dynomite.storage.codec import decode_record, encode_record
+from trio_dynomite.data.codec import decode_record, encode_record
 
 from trio_dynomite.native.body cimport Body, Walk, base_of, next_cell, place_of, walk_from
 from trio_dynomite.native.cell cimport (

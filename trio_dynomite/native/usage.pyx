@@ -14,9 +14,8 @@ cimport cython
 from libc.stdint cimport int64_t, uint32_t, uint64_t
 
 from trio_dynomite.data.record import newest
+from trio_dynomite.data.sizes import waste, weight
 from trio_dynomite.data.stamp import milliseconds
-from trio_dynomite.storage.sizes import weight
-from trio_dynomite.storage.usage import waste
 
 from trio_dynomite.native.records cimport (
     HAS_VALUE, IS_OBJECT, SLOT_BITS, SLOT_MASK, Entry, Item, Table, date_of, item_of, key_of, word_of,

@@ -18,7 +18,7 @@ from trio_dynomite.data.long_string import LONG
 from trio_dynomite.data.opaque import OPAQUE, OpaqueBody
 from trio_dynomite.data.sequence import LIST
 from trio_dynomite.native.body import Pin
-from trio_dynomite.storage.sizes import LARGE_BYTES
+from trio_dynomite.data.sizes import LARGE_BYTES
 
 from trio_dynomite.native.body cimport (
     HASH, SET, SORTED_SET, Body, Walk, count_below, due_ms, find_live, is_large, live_count, next_cell,

@@ -6,15 +6,15 @@ from functools import partial
 from typing import TYPE_CHECKING, cast
 
 from trio_dynomite.coordinator.coordinator import LAPSE_S
-from trio_dynomite.native.poll import Loop
+from trio_dynomite.native.poll import Loop, learn_channels
 from trio_dynomite.native.steps import filled, reached
 from trio_dynomite.native.tls import Tls
+from trio_dynomite.network.hub.channel import READING, Channel
 from trio_dynomite.network.hub.clock import both_clocks
 from trio_dynomite.network.hub.hub import Hub
 from trio_dynomite.network.hub.tls import TlsPipe
 
 if TYPE_CHECKING:
-    from trio_dynomite.network.hub.channel import Channel
     from trio_dynomite.node.raw import RawNode
     from trio_dynomite.server.connection.connection import Connection
 
@@ -41,6 +41,7 @@ def make_hub(
     coordinator.look_at_clock, hub.between = look_at_clock, coordinator.keep_time
     raw.server.connections.on_error = on_error
     if native is not None:
+        learn_channels(Channel, READING)
         hub.quick = Loop(native.core, hub, coordinator.keep_pace, set_time, raw.is_unfinished, native.fail)
     return hub
 

@@ -53,6 +53,7 @@ from trio_dynomite.data.record import (
     written,
 )
 from trio_dynomite.data.sequence import LIST
+from trio_dynomite.data.sizes import LARGE_BYTES, size_of, weight_of_any
 from trio_dynomite.data.splices import differences, splices_size
 from trio_dynomite.data.stamp import CLOCKS_MS, NODE_BITS, TICK, HybridClock, expiry_at, milliseconds, pack
 from trio_dynomite.data.stream import STREAM
@@ -62,7 +63,6 @@ from trio_dynomite.storage.copies import copied
 from trio_dynomite.storage.expiry import FIELDS_A_SLICE, expire_key, strip
 from trio_dynomite.storage.reads import NOT_READ, Reads
 from trio_dynomite.storage.sequences import ListView, StreamView, make, patch
-from trio_dynomite.storage.sizes import LARGE_BYTES, size_of, weight_of_any
 from trio_dynomite.storage.store import Store
 from trio_dynomite.storage.usage import HotKeys
 from trio_dynomite.storage.views import ExpiringHashView, HashView, SetView, SortedSetView

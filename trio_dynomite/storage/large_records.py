@@ -11,12 +11,12 @@ from typing import Any
 import msgspec
 
 from trio_dynomite.data.cells import OF_CELLS, Cells
+from trio_dynomite.data.codec import encode_record
 from trio_dynomite.data.entry_id import encode
 from trio_dynomite.data.record import COUNTS, Record, has_body
 from trio_dynomite.data.sequence import LIST, ListBody
 from trio_dynomite.data.stamp import pack
 from trio_dynomite.data.stream import STREAM, StreamBody
-from trio_dynomite.storage.codec import encode_record
 
 A_STEP = 500
 """Elements."""

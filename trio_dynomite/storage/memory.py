@@ -9,6 +9,7 @@ from attrs import define, field
 from trio_dynomite.commands.keyspace import Chance
 from trio_dynomite.data.databases import HIDDEN
 from trio_dynomite.data.record import EXPIRES, VALUE, Record, has_body
+from trio_dynomite.data.sizes import weight
 from trio_dynomite.data.stamp import HybridClock
 from trio_dynomite.model import ENGINES, Capabilities
 from trio_dynomite.native.expiry import Calendar
@@ -20,7 +21,6 @@ from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.expiry_index import ExpiryIndex
 from trio_dynomite.storage.in_core import BodiesInCore
 from trio_dynomite.storage.listing import Tally
-from trio_dynomite.storage.sizes import weight
 from trio_dynomite.storage.store import Store
 
 _STRING, _DATED_STRING = 72, 122

@@ -17,9 +17,9 @@ from attrs import define, field
 from trio_dynomite.data.effect import PATCH, Flat
 from trio_dynomite.data.long_string import LongString
 from trio_dynomite.data.record import COUNTS, EXPIRES, STAMP, VALUE, Record
+from trio_dynomite.data.sizes import LARGE_BYTES, weight
 from trio_dynomite.data.stamp import NODE_BITS, NODE_MASK, STAMP_BYTES, pack, unpack
 from trio_dynomite.protocol.frames import decode_body, encode_body
-from trio_dynomite.storage.sizes import LARGE_BYTES, weight
 
 KEY_BYTES, NODE_BYTES = 8 << 20, 32 << 20
 """The most memory for the patches of one key, and for all."""

@@ -26,12 +26,12 @@ import msgspec
 from attrs import define, field
 
 from trio_dynomite.data.cells import Cells
+from trio_dynomite.data.codec import decode_record, encode_record
 from trio_dynomite.data.merge import refresh_value
 from trio_dynomite.data.record import ABSENT, COUNTS, STAMP, Record, has_body, newest
 from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.data.types import unpack_body
 from trio_dynomite.errors import ForeignSnapshotError, SnapshotError
-from trio_dynomite.storage.codec import decode_record, encode_record
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.large_records import A_STEP, Steps, encoded, length_of
 from trio_dynomite.storage.memory import NativeStore

@@ -7,9 +7,7 @@ only their most used keys. Only uses on this node since the policy was set are k
 from attrs import define, field
 
 from trio_dynomite.commands.keyspace import Chance
-from trio_dynomite.data.record import VALUE, Record
 from trio_dynomite.data.stamp import HybridClock
-from trio_dynomite.storage.sizes import dead_weight
 
 NO_EVICTION = "noeviction"
 SLACK = 0.25
@@ -19,15 +17,8 @@ NEW = 5
 _MOST = 255
 _MINUTE_MS = 60_000
 _READ_MAX = 2000
-_TOMBSTONE = 260
 HOT_KEYS_MAX = 10_000
 """Then the less used half is forgotten."""
-
-
-def waste(key: bytes, record: Record) -> int:
-    """Estimate the bytes of a record that a collection of tombstones would free."""
-    size = dead_weight(record)
-    return size + _TOMBSTONE + len(key) if record[VALUE] is None else size
 
 
 @define(repr=False, eq=False)

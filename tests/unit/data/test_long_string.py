@@ -4,13 +4,13 @@ from random import Random
 
 import pytest
 
+from trio_dynomite.data.codec import encode_record
 from trio_dynomite.data.effect import pack_record, patched
 from trio_dynomite.data.inverses import inverse_of_patch, unpatched
 from trio_dynomite.data.long_string import LONG, SEGMENT, LongString, divided
 from trio_dynomite.data.record import text, written
+from trio_dynomite.data.sizes import size_of, weight, weight_of_any
 from trio_dynomite.errors import ProtocolError
-from trio_dynomite.storage.codec import encode_record
-from trio_dynomite.storage.sizes import size_of, weight, weight_of_any
 
 
 def near_an_edge(rng: Random, most: int) -> int:

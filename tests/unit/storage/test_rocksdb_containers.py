@@ -13,8 +13,8 @@ from sortedcontainers import SortedDict, SortedList
 
 from tests.engines import folder
 from trio_dynomite.data.buckets import Buckets
+from trio_dynomite.data.codec import decode_record, encode_record, score_in, sortable
 from trio_dynomite.data.record import Record
-from trio_dynomite.storage.codec import decode_record, encode_record, score_in, sortable
 from trio_dynomite.storage.rocksdb.containers import DiskContainers
 from trio_dynomite.storage.rocksdb.disk import Disk
 from trio_dynomite.storage.rocksdb.opening import Tuning, open_database

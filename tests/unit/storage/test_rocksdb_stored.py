@@ -10,11 +10,11 @@ from hypothesis import strategies as st
 
 from tests.stored_cells import InPython, sign_of
 from trio_dynomite.data.cells import HASH, SORTED_SET, score_of
+from trio_dynomite.data.codec import encode_record, sortable
 from trio_dynomite.data.digests import SUM_MASK
 from trio_dynomite.data.record import VALUE
 from trio_dynomite.native import stored
 from trio_dynomite.native.cells import NativeCells
-from trio_dynomite.storage.codec import encode_record, sortable
 
 CELLS, SCORES = b"B12345678c", b"B12345678s"
 stamps = st.integers(1, (1 << 96) - 1)

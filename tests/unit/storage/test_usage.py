@@ -10,13 +10,13 @@ from hypothesis import strategies as st
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.data.effect import record_effect
 from trio_dynomite.data.record import COUNTS, EXPIRES, VALUE, Record
+from trio_dynomite.data.sizes import size_of, weight
 from trio_dynomite.data.stamp import HybridClock, horizon_at, milliseconds
 from trio_dynomite.errors import CommandError
 from trio_dynomite.native.usage import Usage
 from trio_dynomite.storage.expiry import expire_key
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.memory import NativeStore
-from trio_dynomite.storage.sizes import size_of, weight
 from trio_dynomite.storage.tombstones import has_garbage, purge, raise_horizon
 from trio_dynomite.storage.undo import Undo
 from trio_dynomite.storage.usage import NEW

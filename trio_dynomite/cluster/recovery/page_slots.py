@@ -8,9 +8,9 @@ from collections.abc import Callable, Iterable, Iterator
 
 from attrs import frozen
 
+from trio_dynomite.data.sizes import weight_of_any
 from trio_dynomite.protocol.frames import PAGE_BYTES
 from trio_dynomite.storage.contract import SLOTS
-from trio_dynomite.storage.sizes import weight_of_any
 from trio_dynomite.storage.store import Store
 
 

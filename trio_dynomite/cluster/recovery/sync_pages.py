@@ -24,11 +24,11 @@ from trio_dynomite.cluster.recovery.parts import Parts, parts_for
 from trio_dynomite.data.digests import DIGEST_BYTES, packed_digest
 from trio_dynomite.data.effect import FIELDS, newest_clock, offer_effect, record_effect, selected
 from trio_dynomite.data.record import ABSENT, Record, digest, is_long_string
+from trio_dynomite.data.sizes import LARGE_BYTES, is_divisible, weight_of_any
 from trio_dynomite.data.stamp import is_partial, pack, unpack
 from trio_dynomite.protocol.frames import PAGE_BYTES
 from trio_dynomite.protocol.messages import KnownKeys, NamedSlot, SlotLimits, Slots, SyncSlots
 from trio_dynomite.storage.contract import hash_of
-from trio_dynomite.storage.sizes import LARGE_BYTES, is_divisible, weight_of_any
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.liveness.own_state import OwnState

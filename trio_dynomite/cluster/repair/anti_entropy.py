@@ -32,6 +32,7 @@ from trio_dynomite.cluster.repair.handoff import Handoff
 from trio_dynomite.cluster.repair.tombstones import TombstoneCollection
 from trio_dynomite.cluster.replication.delivery import Delivery
 from trio_dynomite.data.effect import Flat, offer_effect, record_effect
+from trio_dynomite.data.sizes import is_divisible, weight_of_any
 from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.protocol.calls import (
     AskSlotDigests,
@@ -45,7 +46,6 @@ from trio_dynomite.protocol.calls import (
 )
 from trio_dynomite.protocol.frames import PAGE_BYTES, Ability
 from trio_dynomite.storage.contract import hash_of
-from trio_dynomite.storage.sizes import is_divisible, weight_of_any
 from trio_dynomite.storage.verify import Verifier
 
 if TYPE_CHECKING:

@@ -25,6 +25,7 @@ from trio_dynomite.cluster.roster import Roster
 from trio_dynomite.data.digests import digests_of
 from trio_dynomite.data.effect import FIELDS
 from trio_dynomite.data.record import Record, newest
+from trio_dynomite.data.sizes import weight_of_any
 from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.protocol.calls import (
     AskSlotDigests,
@@ -37,7 +38,6 @@ from trio_dynomite.protocol.calls import (
     SlotKeys,
 )
 from trio_dynomite.storage.contract import hash_of
-from trio_dynomite.storage.sizes import weight_of_any
 from trio_dynomite.storage.store import Store
 from trio_dynomite.topology.divided import holds, is_divided, is_non_owned
 

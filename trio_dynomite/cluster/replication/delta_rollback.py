@@ -17,11 +17,11 @@ from trio_dynomite.data.effect import unpack_record
 from trio_dynomite.data.merge import merge, refresh_value
 from trio_dynomite.data.ranges import elements_in
 from trio_dynomite.data.record import ABSENT, COUNTS, STAMP, VALUE, Record, has_body, newest, with_expiry
+from trio_dynomite.data.sizes import is_divisible
 from trio_dynomite.data.stamp import NODE_BITS, NODE_MASK, pack
 from trio_dynomite.protocol.messages import Delta, Lack
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.patches import stamp_of
-from trio_dynomite.storage.sizes import is_divisible
 
 
 @define(eq=False)

@@ -40,12 +40,12 @@ from trio_dynomite.data.record import (
     newest,
     shell,
 )
+from trio_dynomite.data.sizes import is_divisible, weight_of_any
 from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.protocol.frames import PAGE_BYTES
 from trio_dynomite.protocol.messages import Delta, Lack
 from trio_dynomite.storage.patches import effects_of, stamp_of
 from trio_dynomite.storage.rollback_log import Step
-from trio_dynomite.storage.sizes import is_divisible, weight_of_any
 
 if TYPE_CHECKING:
     from trio_dynomite.storage.keyspace import StoreKeyspace

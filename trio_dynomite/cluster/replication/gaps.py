@@ -12,9 +12,9 @@ from attrs import define, field
 from trio_dynomite.cluster.replication.copying import Asker
 from trio_dynomite.cluster.replication.deltas import CatchUp
 from trio_dynomite.data.effect import FIELDS, Flat, is_whole_record
+from trio_dynomite.data.sizes import is_divisible
 from trio_dynomite.protocol.messages import Delta, Gap
 from trio_dynomite.storage.keyspace import StoreKeyspace
-from trio_dynomite.storage.sizes import is_divisible
 
 
 @define(eq=False)

@@ -6,10 +6,10 @@ from attrs import define, field
 
 from trio_dynomite.cluster.replication.copying import Asker
 from trio_dynomite.cluster.replication.deltas import CELL_BYTES, CELLS_A_STEP, CatchUp
+from trio_dynomite.data.sizes import weight_of_any
 from trio_dynomite.protocol.frames import PAGE_BYTES
 from trio_dynomite.protocol.messages import Lack, Records
 from trio_dynomite.storage.keyspace import StoreKeyspace
-from trio_dynomite.storage.sizes import weight_of_any
 
 Fetch = Callable[[list[bytes], Callable[[object], None], tuple[Lack, ...]], None]
 """`Link.fetch` of the peer's link."""

@@ -23,10 +23,10 @@ from trio_dynomite.data.effect import (
     unpack_record,
 )
 from trio_dynomite.data.record import ABSENT, COUNTS, Record, tombstone
+from trio_dynomite.data.sizes import is_divisible, weight_of_any
 from trio_dynomite.data.stamp import NODE_BITS, NODE_MASK, milliseconds
 from trio_dynomite.errors import UnreadableError
 from trio_dynomite.protocol.messages import Deltas, Gap
-from trio_dynomite.storage.sizes import is_divisible, weight_of_any
 from trio_dynomite.topology.divided import holders_beside
 
 if TYPE_CHECKING:

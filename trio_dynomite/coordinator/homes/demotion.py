@@ -14,12 +14,12 @@ from trio_dynomite.coordinator.locks.commit_log import effects_in
 from trio_dynomite.coordinator.replication.rollback import replace_records
 from trio_dynomite.data.databases import commit_log_of
 from trio_dynomite.data.record import COUNTS, Record, newest
+from trio_dynomite.data.sizes import weight_of_any
 from trio_dynomite.data.stamp import is_partial
 from trio_dynomite.protocol.frames import PAGE_BYTES
 from trio_dynomite.protocol.messages import Records
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.keyspace import StoreKeyspace
-from trio_dynomite.storage.sizes import weight_of_any
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.cluster import Cluster

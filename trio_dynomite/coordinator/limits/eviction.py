@@ -27,13 +27,13 @@ from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.coordinator.requests.internal_commands import TRANSACTION, needs_memory
 from trio_dynomite.data.databases import is_never_evicted
 from trio_dynomite.data.record import is_live
+from trio_dynomite.data.sizes import weight
 from trio_dynomite.protocol.calls import KeysRead
 from trio_dynomite.protocol.replies import error
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.expiry import expire
 from trio_dynomite.storage.memory import NativeStore
 from trio_dynomite.storage.scale import Scale
-from trio_dynomite.storage.sizes import weight
 from trio_dynomite.storage.usage import NO_EVICTION, SLACK, HotKeys
 
 if TYPE_CHECKING:

@@ -30,13 +30,13 @@ from trio_dynomite.data.digests import mixed
 from trio_dynomite.data.effect import FIELDS, PATCH, Flat, record_effect, unpack_record
 from trio_dynomite.data.excerpts import OUTLINE, Extent
 from trio_dynomite.data.record import ABSENT, COUNTS
+from trio_dynomite.data.sizes import LARGE_BYTES, weight_of_any
 from trio_dynomite.data.stamp import unpack
 from trio_dynomite.protocol.frames import decode_body, decode_effects
 from trio_dynomite.storage.expiry import FIELDS_A_SLICE, is_overdue, strip
 from trio_dynomite.storage.expiry_index import NoExpiryIndex
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.memory import MemoryStore
-from trio_dynomite.storage.sizes import LARGE_BYTES, weight_of_any
 from trio_dynomite.storage.undo import Undo
 
 if TYPE_CHECKING:

@@ -32,11 +32,11 @@ from trio_dynomite.data.digests import mixed
 from trio_dynomite.data.effect import OFFER, RECORD, pack_record
 from trio_dynomite.data.excerpts import OUTLINE, Extent, excerpt_of
 from trio_dynomite.data.record import ABSENT, COUNTS, EXPIRES, STAMP, VALUE, digest, written
+from trio_dynomite.data.sizes import is_divisible
 from trio_dynomite.data.stamp import NODE_BITS, pack
 from trio_dynomite.protocol.calls import Applied, Apply, Copy, LockedKeys, LockKeys, UnlockKeys
 from trio_dynomite.protocol.frames import encode_body
 from trio_dynomite.storage.expiry import expire_before_lock
-from trio_dynomite.storage.sizes import is_divisible
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.links.broadcast import Reply

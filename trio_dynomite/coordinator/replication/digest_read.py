@@ -26,8 +26,8 @@ from trio_dynomite.cluster.replication.batch import Batch, Waiter
 from trio_dynomite.cluster.replication.pull import Pull
 from trio_dynomite.coordinator.requests.router import Router
 from trio_dynomite.data.effect import Flat, as_partial
+from trio_dynomite.data.sizes import LARGE_BYTES
 from trio_dynomite.model import Level
-from trio_dynomite.storage.sizes import LARGE_BYTES
 from trio_dynomite.wording import cannot_read
 
 if TYPE_CHECKING:

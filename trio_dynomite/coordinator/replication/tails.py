@@ -61,10 +61,10 @@ from trio_dynomite.coordinator.replication.rollback import Rollback, replace_rec
 from trio_dynomite.coordinator.replication.tail import RACKS, UncommittedTail
 from trio_dynomite.coordinator.routing.joint_quorum import lacking_for_quorum
 from trio_dynomite.data.effect import FLUSH, Flat, selected
+from trio_dynomite.data.sizes import is_divisible
 from trio_dynomite.protocol.calls import AskVerdict, Confirm, KeepWrites, NodeCall, Verdict
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.protocol.messages import Lack
-from trio_dynomite.storage.sizes import is_divisible
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.links.broadcast import Reply

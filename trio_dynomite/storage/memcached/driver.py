@@ -17,11 +17,11 @@ from types import NoneType
 from attrs import frozen
 
 from trio_dynomite.commands.refusals import STRINGS_ONLY
+from trio_dynomite.data.codec import decode_record, encode_record
 from trio_dynomite.data.record import COUNTS, EXPIRES, VALUE, Record, has_body
 from trio_dynomite.data.stamp import TICK
 from trio_dynomite.errors import CommandError, ProtocolError
 from trio_dynomite.protocol.frames import MISTAKES
-from trio_dynomite.storage.codec import decode_record, encode_record
 from trio_dynomite.storage.remote.cache import Entry
 from trio_dynomite.storage.remote.driver import Reply
 

@@ -15,9 +15,9 @@ from typing import Any
 import msgspec
 
 from trio_dynomite.data.cells import HASH, SORTED_SET, score_of
+from trio_dynomite.data.codec import shortest
 from trio_dynomite.data.record import COUNTS, VALUE, Count, Record, text, tombstone
 from trio_dynomite.data.stamp import STAMP_BYTES
-from trio_dynomite.storage.codec import shortest
 
 FOREIGN = (1 << 32) | 1
 """The timestamp of a value that no node has written."""

@@ -19,6 +19,7 @@ from typing import Any
 from attrs import frozen
 
 from trio_dynomite.data.cells import OF_CELLS, PythonCells
+from trio_dynomite.data.codec import shortest, signed, signed_in
 from trio_dynomite.data.opaque import OPAQUE
 from trio_dynomite.data.record import (
     COUNTS,
@@ -30,7 +31,6 @@ from trio_dynomite.data.record import (
 from trio_dynomite.data.sequence import LIST
 from trio_dynomite.data.stamp import STAMP_BYTES
 from trio_dynomite.data.stream import STREAM
-from trio_dynomite.storage.codec import shortest, signed, signed_in
 from trio_dynomite.storage.redis.cells import (
     DEAD,
     OTHER,

@@ -11,8 +11,8 @@ from typing import Any, overload
 from attrs import define, field
 
 from trio_dynomite.data.record import Record
+from trio_dynomite.data.sizes import weight_of_any
 from trio_dynomite.errors import CommandError
-from trio_dynomite.storage.sizes import weight_of_any
 
 _ENTRY_BYTES = 400
 """Memory for an entry beside its record."""

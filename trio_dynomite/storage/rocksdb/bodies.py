@@ -13,6 +13,7 @@ from typing import Any
 from attrs import frozen
 
 from trio_dynomite.data.cells import OF_CELLS, SORTED_SET, Cells, Draw, PythonCells
+from trio_dynomite.data.codec import signed, signed_in
 from trio_dynomite.data.entry_id import ID_MAX
 from trio_dynomite.data.opaque import OPAQUE, OpaqueBody
 from trio_dynomite.data.sequence import LIST, ListBody
@@ -35,7 +36,6 @@ from trio_dynomite.data.uses import (
     Use,
     Uses,
 )
-from trio_dynomite.storage.codec import signed, signed_in
 from trio_dynomite.storage.rocksdb.cells import DiskCells
 from trio_dynomite.storage.rocksdb.containers import SMALL_AT, DiskContainers
 from trio_dynomite.storage.rocksdb.disk import Disk, Range

@@ -14,9 +14,9 @@ from contextlib import suppress
 from itertools import islice
 
 from trio_dynomite.data.cells import Cells
+from trio_dynomite.data.codec import unsigned, unsigned_in
 from trio_dynomite.data.record import COUNTS, EXPIRES, VALUE, Record
 from trio_dynomite.errors import UnreadableError
-from trio_dynomite.storage.codec import unsigned, unsigned_in
 from trio_dynomite.storage.rocksdb.disk import Disk
 
 DATES = b"E"

@@ -11,6 +11,7 @@ from itertools import chain, islice
 
 from trio_dynomite.data.buckets import PLACE_MASK, Page
 from trio_dynomite.data.cells import Cells
+from trio_dynomite.data.codec import decode_record, encode_cell, encode_record
 from trio_dynomite.data.compact_cells import CompactCell, compact, full_cell
 from trio_dynomite.data.record import VALUE, Record
 from trio_dynomite.data.uses import ALL, Places
@@ -21,7 +22,6 @@ from trio_dynomite.native.stored import (
     decoded,
     stored_cells,
 )
-from trio_dynomite.storage.codec import decode_record, encode_cell, encode_record
 from trio_dynomite.storage.rocksdb.deferred import Pair
 from trio_dynomite.storage.rocksdb.disk import CHUNK_BYTES, FIRST_CHUNK, Area, Range
 from trio_dynomite.storage.rocksdb.order import DiskOrder

@@ -19,9 +19,9 @@ from operator import eq, itemgetter
 from typing import Any
 
 from trio_dynomite.data.cells import Cells
+from trio_dynomite.data.codec import sortable, unsigned, unsigned_in
 from trio_dynomite.data.uses import Guess, Scores, Span, Use
 from trio_dynomite.native.stored import scores_in, stored_scores
-from trio_dynomite.storage.codec import sortable, unsigned, unsigned_in
 from trio_dynomite.storage.rocksdb.deferred import Pair
 from trio_dynomite.storage.rocksdb.disk import Area, Range
 from trio_dynomite.storage.rocksdb.pinned import Pinned

@@ -10,8 +10,8 @@ again. There are two generations, as in `cache.py`.
 from collections.abc import Collection, Iterable
 from typing import Any
 
+from trio_dynomite.data.codec import decode_record
 from trio_dynomite.data.record import VALUE, Record
-from trio_dynomite.storage.codec import decode_record
 
 UNKNOWN: Any = object()
 _ENTRY_BYTES = 280

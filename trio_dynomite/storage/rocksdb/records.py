@@ -19,15 +19,16 @@ from collections.abc import Iterator
 from typing import Any
 
 from trio_dynomite.data.cells import SORTED_SET, Cells, PythonCells
+from trio_dynomite.data.codec import decode_record, encode_record
 from trio_dynomite.data.containers import MEMORY
 from trio_dynomite.data.databases import MARK
 from trio_dynomite.data.long_string import LongString
 from trio_dynomite.data.opaque import OpaqueBody
 from trio_dynomite.data.record import COUNTS, EXPIRY, STAMP, VALUE, Record, has_body, newest
+from trio_dynomite.data.sizes import weight_of_any
 from trio_dynomite.errors import UnreadableError
 from trio_dynomite.native.cache import Cache
 from trio_dynomite.native.records import Table
-from trio_dynomite.storage.codec import decode_record, encode_record
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.rocksdb import bodies, segments
 from trio_dynomite.storage.rocksdb.calendar import DiskExpiryIndex, due
@@ -39,7 +40,6 @@ from trio_dynomite.storage.rocksdb.journal import Journal
 from trio_dynomite.storage.rocksdb.packing import ELEMENTS_MAX, PACKED, Packing, count_of
 from trio_dynomite.storage.rocksdb.segments import SEGMENTED, segments_of
 from trio_dynomite.storage.rocksdb.tallies import Tallies
-from trio_dynomite.storage.sizes import weight_of_any
 from trio_dynomite.storage.watched import Recounting
 
 RECORDS, NUMBERS = b"R", b"N"

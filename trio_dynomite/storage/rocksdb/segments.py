@@ -13,12 +13,12 @@ from struct import Struct
 
 from attrs import frozen
 
+from trio_dynomite.data.codec import decode_record, encode_record
 from trio_dynomite.data.long_string import SEGMENT, LongString, segments_in
 from trio_dynomite.data.record import EXPIRY, STAMP, VALUE, Record
 from trio_dynomite.data.stamp import STAMP_BYTES, pack
 from trio_dynomite.data.uses import Span
 from trio_dynomite.errors import UnreadableError
-from trio_dynomite.storage.codec import decode_record, encode_record
 from trio_dynomite.storage.rocksdb.containers import DiskContainers
 from trio_dynomite.storage.rocksdb.disk import Disk, Range
 

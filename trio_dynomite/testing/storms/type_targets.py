@@ -12,7 +12,7 @@ from attrs import define
 
 from trio_dynomite.commands.json.body import DOCUMENT
 from trio_dynomite.data.record import COUNTS, is_live, kind
-from trio_dynomite.storage.sizes import LARGE_BYTES
+from trio_dynomite.data.sizes import LARGE_BYTES
 from trio_dynomite.testing.contents import READS, Look, contents, id_text, in_order, read
 from trio_dynomite.testing.replies import Request
 from trio_dynomite.testing.storms.targets import Outcomes, Read, Target

@@ -13,6 +13,7 @@ LARGE_BYTES = 16 << 10
 _NATIVE_RECORD = 80 + 80
 """The tuple, and its entry in the core's table."""
 _STRING = 2 * BYTES + ENTRY + RECORD
+_TOMBSTONE = 260
 _DEAD_CELL = 100
 """The tombstone of an element, without its name."""
 
@@ -42,6 +43,12 @@ def dead_weight(record: Record) -> int:
     """Estimate the bytes of the tombstones of a record's elements."""
     body = record[COUNTS]
     return _DEAD_CELL * body.dead + max(0, body.dead_size) if isinstance(body, Cells) else 0
+
+
+def waste(key: bytes, record: Record) -> int:
+    """Estimate the bytes of a record that a collection of tombstones would free."""
+    size = dead_weight(record)
+    return size + _TOMBSTONE + len(key) if record[VALUE] is None else size
 
 
 def weight_of_any(key: bytes, record: Record) -> int:

@@ -2,7 +2,7 @@
 
 A plain record or cell (a value with a timestamp, nothing more) is a letter, the timestamp and the value. All
 others are the letter x and MessagePack. What the record's header says about its body is a list
-(`rocksdb/bodies.py`), which is stored as it is.
+(`storage/rocksdb/bodies.py`), which is stored as it is.
 """
 
 from struct import Struct
