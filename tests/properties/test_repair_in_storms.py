@@ -6,8 +6,8 @@ import pytest
 
 from trio_dynomite.cluster.recovery import sync_pages
 from trio_dynomite.cluster.replication import deltas
-from trio_dynomite.data import cells, ranges
-from trio_dynomite.storage import patches, rollback_log, sizes
+from trio_dynomite.data import cells, ranges, sizes
+from trio_dynomite.storage import patches, rollback_log
 from trio_dynomite.testing.storms.forms import SHORT
 from trio_dynomite.testing.storms.kinds import STORMS
 from trio_dynomite.testing.storms.spanning import SpanningStorm

@@ -11,7 +11,8 @@ from tests.tidy.source import modules
 from trio_dynomite.node.passthrough.session import PassthroughSession
 from trio_dynomite.server.connection.connection import Connection, Connections
 from trio_dynomite.server.connection.state import ClientState
-from trio_dynomite.server.memcached.session import MemcachedConnection, MemcachedSession
+from trio_dynomite.server.memcached.session import MemcachedSession
+from trio_dynomite.server.memcached.shared import MemcachedConnection
 from trio_dynomite.server.session import Session
 
 FIELDS_MAX = 30

@@ -1,8 +1,8 @@
 """Serve the requests that peers forward to this node.
 
 A short request can make many megabytes. So no group runs while earlier ones have too many under way. If its
-sender can postpone it, it is returned (`requests/postponed.py`). Otherwise it waits here, with all that follow
-on its connection, until there is room or its deadline has passed.
+sender can postpone it, it is returned (`requests/postponed.py`). Otherwise it waits here, with all that
+follow on its connection, until there is room or its deadline has passed.
 """
 
 from collections import deque
@@ -57,8 +57,8 @@ _JUST_MS = 250
 _OVERTAKEN_S = 0.1
 """How long after a peer has reported its ring requests may arrive that it routed by the one before."""
 _CROWDED_BYTES = RECORDS_BYTES // 4
-"""With more replies, effects and loaded records under way for a peer, its requests are returned. Each is copied
-several times, and replicas must keep the replies of writes."""
+"""With more replies, effects and loaded records under way for a peer, its requests are returned. Each is
+copied several times, and replicas must keep the replies of writes."""
 _PEER_BYTES, _NODE_BYTES = _CROWDED_BYTES, 64 << 20
 """With more for one peer or for all, the other requests wait."""
 _LIGHT_BYTES, _SHARE_MAX = 64 << 10, _NODE_BYTES // 4

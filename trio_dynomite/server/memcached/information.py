@@ -10,7 +10,7 @@ from trio_dynomite.protocol.memcached_words import ERROR
 from trio_dynomite.storage.contract import SLOTS
 
 if TYPE_CHECKING:
-    from trio_dynomite.server.memcached.service import Memcached
+    from trio_dynomite.server.memcached.shared import Shared
 
 VERSION = b"1.6.18"
 """The version of memcached whose protocol is supported."""
@@ -22,7 +22,7 @@ _META = (b"mg", b"ms", b"md", b"ma", b"mn", b"me")
 _STORING = (b"set", b"add", b"replace", b"append", b"prepend", b"cas")
 
 
-def stats(service: Memcached, words: list[bytes]) -> bytes:
+def stats(service: Shared, words: list[bytes]) -> bytes:
     """stats, and its subcommands as far as they apply. There are no slabs and no LRU, which most are
     about."""
     match words:
@@ -53,7 +53,7 @@ def _detail(words: list[bytes]) -> bytes:
     return _DETAIL
 
 
-def _general(service: Memcached) -> dict[str, object]:
+def _general(service: Shared) -> dict[str, object]:
     service.server.catch_up()
     server, counts, keyspace = service.server, service.counts, service.server.coordinator.keyspace
     hits, misses = keyspace.item_hits - service.hits_before, keyspace.item_misses - service.misses_before
@@ -86,7 +86,7 @@ def _general(service: Memcached) -> dict[str, object]:
     }
 
 
-def _settings(service: Memcached) -> dict[str, object]:
+def _settings(service: Shared) -> dict[str, object]:
     server = service.server
     return {
         "maxbytes": server.settings.limits.max_memory,
@@ -103,7 +103,7 @@ def _settings(service: Memcached) -> dict[str, object]:
     }
 
 
-def cluster(service: Memcached) -> bytes:
+def cluster(service: Shared) -> bytes:
     """Return the live nodes with memcached ports in ElastiCache's format: host|address|port each, after a
     number that grows with every change."""
     roster = service.server.coordinator.roster

@@ -14,7 +14,7 @@ from trio_dynomite.protocol.replies import error
 from trio_dynomite.server.memcached.requests import writes
 
 if TYPE_CHECKING:
-    from trio_dynomite.server.memcached.session import MemcachedSession
+    from trio_dynomite.server.memcached.shared import Session
 
 _ALIKE: Mapping[bytes, tuple[bytes, ...]] = {
     b"get": (b"get",),
@@ -43,7 +43,7 @@ _WITHOUT_KEYS: Mapping[bytes, list[bytes]] = {
 }
 
 
-def log_in(session: MemcachedSession, name: bytes, password: bytes) -> bool:
+def log_in(session: Session, name: bytes, password: bytes) -> bool:
     """Make `name` the session's user, if that is the password; else note it in the log."""
     user = session.server.users.authenticate(name, password)
     if user is None:
@@ -53,7 +53,7 @@ def log_in(session: MemcachedSession, name: bytes, password: bytes) -> bool:
     return True
 
 
-def refusal(session: MemcachedSession, request: Request) -> bytes | None:
+def refusal(session: Session, request: Request) -> bytes | None:
     """Return the error for a request that the session's user may not send, and log it."""
     users = session.server.users
     for args in _in_redis(request):
@@ -81,7 +81,7 @@ def _in_redis(request: Request) -> Iterator[list[bytes]]:
         ]
 
 
-def _note(session: MemcachedSession, denial: Denial) -> None:
+def _note(session: Session, denial: Denial) -> None:
     users, now_ms = session.server.users, session.server.coordinator.turn.present_ms
     client = f"addr={session.state.address} memcached"
     users.log.note(denial.reason, "toplevel", denial.object, denial.user, client, now_ms)

@@ -30,9 +30,9 @@ from trio_dynomite.server.memcached import information
 
 if TYPE_CHECKING:
     from trio_dynomite.server.connection.connection import Place
-    from trio_dynomite.server.memcached.session import MemcachedSession
+    from trio_dynomite.server.memcached.shared import Session
 
-Answer = Callable[["MemcachedSession", Request], bytes | None]
+Answer = Callable[["Session", Request], bytes | None]
 _END = b"END\r\n"
 _WITHOUT_KEYS = frozenset([b"flush_all", b"version", b"stats", b"config", b"quit"])
 _READS = frozenset([b"get", b"gets", b"bget", b"me", b"stats", b"version", b"config", b"quit"])
@@ -55,7 +55,7 @@ def keys_of(request: Request) -> list[bytes]:
 
 
 def _getting(spec: CommandSpec) -> Answer:
-    def get(session: MemcachedSession, request: Request) -> bytes | None:
+    def get(session: Session, request: Request) -> bytes | None:
         keys = request.words
         if len(keys) == 1:
             return session.submit(spec, [keys[0], _END])
@@ -65,7 +65,7 @@ def _getting(spec: CommandSpec) -> Answer:
 
 
 def _touching(spec: CommandSpec) -> Answer:
-    def get(session: MemcachedSession, request: Request) -> bytes | None:
+    def get(session: Session, request: Request) -> bytes | None:
         exptime, *keys = request.words
         if len(keys) == 1:
             return session.submit(spec, [keys[0], _END, exptime])
@@ -74,7 +74,7 @@ def _touching(spec: CommandSpec) -> Answer:
     return get
 
 
-def _several(session: MemcachedSession, spec: CommandSpec, requests: list[list[bytes]]) -> bytes | None:
+def _several(session: Session, spec: CommandSpec, requests: list[list[bytes]]) -> bytes | None:
     """Run a get of several keys. Each item is fetched once, however often it is named."""
     distinct = [*{args[0]: args for args in requests}.values()]
     if len(distinct) == len(requests):
@@ -97,7 +97,7 @@ def _with_repeats(keys: list[bytes], reply: bytes) -> bytes:
         return error(str(refusal))
 
 
-def _distinct(session: MemcachedSession, spec: CommandSpec, requests: list[list[bytes]]) -> bytes | None:
+def _distinct(session: Session, spec: CommandSpec, requests: list[list[bytes]]) -> bytes | None:
     """Run a get of distinct keys. At the quorum levels it is atomic, unless they have two homes."""
     connection, names = session.connection, [name_of(0, key) for key, *_ in requests]
     level, routers = connection.write_level if spec.write else connection.read_level, set[Router]()
@@ -131,7 +131,7 @@ def _joined(items: list[bytes]) -> bytes:
     return next(filter(is_error, items), None) or b"".join([*items, _END])
 
 
-def _set(session: MemcachedSession, request: Request) -> bytes | None:
+def _set(session: Session, request: Request) -> bytes | None:
     key, exptime = request.words
     if request.reply:
         return _refused_data(session, request)
@@ -139,7 +139,7 @@ def _set(session: MemcachedSession, request: Request) -> bytes | None:
     return session.submit(specs.SET, [key, request.data, request.flags, exptime])
 
 
-def _store(session: MemcachedSession, request: Request) -> bytes | None:
+def _store(session: Session, request: Request) -> bytes | None:
     if request.reply:
         return request.reply
     assert request.data is not None
@@ -148,7 +148,7 @@ def _store(session: MemcachedSession, request: Request) -> bytes | None:
     return session.submit(spec, [key, request.data, request.flags, exptime, item_max, *unique])
 
 
-def _refused_data(session: MemcachedSession, request: Request) -> bytes:
+def _refused_data(session: Session, request: Request) -> bytes:
     """Refuse data that is too large or invalid. Too large data also deletes the previous item, because the
     client no longer wants it."""
     if request.reply.startswith(b"SERVER_ERROR"):
@@ -162,7 +162,7 @@ def _one(spec: CommandSpec) -> Answer:
     return lambda session, request: session.submit(spec, request.words)
 
 
-def _flush_all(session: MemcachedSession, request: Request) -> bytes | None:
+def _flush_all(session: Session, request: Request) -> bytes | None:
     connection = session.connection
     delay = int(request.words[0])
     if delay > 0:
@@ -173,12 +173,12 @@ def _flush_all(session: MemcachedSession, request: Request) -> bytes | None:
     return finished_by(connection, submit, lambda reply: reply if is_error(reply) else b"OK\r\n")
 
 
-def _quit(session: MemcachedSession, request: Request) -> bytes:
+def _quit(session: Session, request: Request) -> bytes:
     session.connection.end_after_reply()
     return b""
 
 
-def _mg(session: MemcachedSession, request: Request) -> bytes | None:
+def _mg(session: Session, request: Request) -> bytes | None:
     """mg: read from the nearest replica, unless it has to write, which may turn out during the read."""
     connection = session.connection
     words = request.words
@@ -192,7 +192,7 @@ def _mg(session: MemcachedSession, request: Request) -> bytes | None:
     return reply if reply != AGAIN else connection.apart(lambda: session.submit(specs.MG_WRITING, words))
 
 
-def _read_or_write(session: MemcachedSession, place: Place, words: list[bytes], reply: bytes) -> None:
+def _read_or_write(session: Session, place: Place, words: list[bytes], reply: bytes) -> None:
     place.then = None
     if reply == AGAIN:
         place.reply = place.reading = None  # the read is over, and counted as that
@@ -204,7 +204,7 @@ def _read_or_write(session: MemcachedSession, place: Place, words: list[bytes], 
     session.connection.touch()
 
 
-def _ms(session: MemcachedSession, request: Request) -> bytes | None:
+def _ms(session: Session, request: Request) -> bytes | None:
     if request.reply:
         return _refused_data(session, request)
     assert request.data is not None
@@ -217,7 +217,7 @@ def _apart(spec: CommandSpec) -> Answer:
     return lambda session, request: session.connection.apart(lambda: session.submit(spec, request.words))
 
 
-def _config(session: MemcachedSession, request: Request) -> bytes:
+def _config(session: Session, request: Request) -> bytes:
     """config get cluster: ElastiCache's way for clients to discover the other nodes."""
     return information.cluster(session.service) if request.words == [b"get", b"cluster"] else ERROR
 
@@ -251,7 +251,7 @@ ANSWERS: Mapping[bytes, Answer] = {
 class Several:
     """A get of several keys: one concurrent read for each, and one reply in the order of the keys."""
 
-    session: MemcachedSession
+    session: Session
     spec: CommandSpec
     _parts: list[bytes | None] = field(factory=list)
     _missing: int = 0

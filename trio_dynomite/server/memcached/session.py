@@ -18,43 +18,22 @@ from trio_dynomite.protocol.memcached import RequestReader
 from trio_dynomite.protocol.memcached_lines import Request
 from trio_dynomite.protocol.replies import error
 from trio_dynomite.server.connection.connection import TURN_BYTES, Connection, Place
-from trio_dynomite.server.memcached import permission, requests
+from trio_dynomite.server.memcached import permission, requests, words
 from trio_dynomite.server.memcached.words import shown, spoken
 from trio_dynomite.server.modes import LOOKING, MONITORED, TIMED
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.replication.batch import Batch
     from trio_dynomite.native.clients import Client
     from trio_dynomite.server.connection.state import ClientState
-    from trio_dynomite.server.memcached.service import Memcached
+    from trio_dynomite.server.memcached.shared import Shared
     from trio_dynomite.server.server import Server
-
-
-@define(eq=False, repr=False)
-class MemcachedConnection(Connection):
-    """A connection that translates the replies which come later."""
-
-    def wait_for(self, batch: Batch, need: int, reply: bytes) -> None:
-        """`reply` may be sent when `batch` has `need` acknowledgements. It may be joined with others."""
-        super().wait_for(batch, need, spoken(reply))
-
-    def drain(self) -> None:
-        """Send the replies at the head of the queue that have come."""
-        for place in self.queue:
-            if place.reply is None:
-                break
-            place.reply = spoken(place.reply)
-        super().drain()
-
-    def _skip_behind(self, error: bytes) -> None:
-        """Do nothing: this protocol has no pushes."""
 
 
 @define(eq=False, repr=False)
 class MemcachedSession:
     """The `Runner` of a client of memcached."""
 
-    service: Memcached
+    service: Shared
     reader: RequestReader
     server: Server
     connection: Connection
@@ -133,7 +112,7 @@ class MemcachedSession:
             verb = request.verb
             if verb in requests.ANSWERS:
                 counts[verb] = counts.get(verb, 0) + 1
-            reply = service.watched(self, request, self._answer) if watch else self._answer(request)
+            reply = self._watched(request) if watch else self._answer(request)
             if reply is None:
                 if coordinator.executor.made - before > TURN_BYTES or connection.must_stop:
                     connection.put_off(len(commands) - number - 1)
@@ -154,7 +133,7 @@ class MemcachedSession:
                 break
         connection.count_run(coordinator.executor.made - before)
         if counts:
-            service.count(self, counts, commands, perf_counter() - started, is_counted=bool(watch))
+            service.count(self.state, counts, commands, perf_counter() - started, is_counted=bool(watch))
         if out:
             self.server.statistics.durations.answered += len(out)
             connection.pipe.write(b"".join(out))
@@ -191,6 +170,18 @@ class MemcachedSession:
         return router.submit_to(
             router.table.locate(name), spec, [NAMES[spec.name], name, *args[1:]], self.connection
         )
+
+    def _watched(self, request: Request) -> bytes | None:
+        """Answer a request that is monitored, or timed on its own."""
+        if request.verb not in requests.ANSWERS:
+            return self._answer(request)
+        server, name, args = self.server, words.name_of(request.verb), shown(request)
+        if server.connections.modes & MONITORED:
+            server.monitors.show_line(self.state.address, args)
+        started = perf_counter()
+        reply = self._answer(request)
+        server.statistics.tallies.ran(self.state, name, args, perf_counter() - started)
+        return reply
 
     def last_place(self) -> Place:
         """Return the place of the newest request in the queue."""

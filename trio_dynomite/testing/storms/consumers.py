@@ -16,7 +16,7 @@ from trio_dynomite.testing.contents import parsed
 from trio_dynomite.testing.replies import LOCAL, PATIENCE_S, Request, Result, result_of
 
 if TYPE_CHECKING:
-    from trio_dynomite.testing.storms.workload import SentRequest, Workload
+    from trio_dynomite.testing.storms.asking import Asking, SentRequest
 
 CONSUMERS = 4
 PATIENT = 6
@@ -27,7 +27,7 @@ _COMMANDS = {"list": (b"BLPOP", b"BRPOP"), "zset": (b"BZPOPMIN", b"BZPOPMAX")}
 class Queue:
     """Two lists or sorted sets in one datacenter, with the items pushed and taken."""
 
-    workload: Workload
+    workload: Asking
     key: bytes
     home: list[str]
     kind: str = "list"

@@ -8,14 +8,14 @@ from trio_dynomite.model import Level
 from trio_dynomite.testing.connection import Connection
 
 if TYPE_CHECKING:
-    from trio_dynomite.testing.storms.workload import Workload
+    from trio_dynomite.testing.storms.asking import Asking
 
 
 @define(eq=False)
 class Program:
     """A client that performs one action after another, with pauses."""
 
-    workload: Workload
+    workload: Asking
     nodes: list[str]
     """The nodes that it may connect to."""
     connection: Connection | None = field(default=None, init=False)

@@ -14,14 +14,14 @@ from trio_dynomite.testing.contents import parsed
 from trio_dynomite.testing.replies import LOCAL, Request, Result, result_of
 
 if TYPE_CHECKING:
-    from trio_dynomite.testing.storms.workload import Workload
+    from trio_dynomite.testing.storms.asking import Asking
 
 
 @define(eq=False)
 class Shared:
     """A key, with the clients that write it."""
 
-    workload: Workload
+    workload: Asking
     key: bytes
     nodes: list[str]
     """The nodes through which clients write it."""

@@ -16,7 +16,7 @@ from trio_dynomite.testing.contents import READS, Look, contents, parsed, read, 
 from trio_dynomite.testing.replies import DURABLE, LOCAL, Request, Result, result_of
 
 if TYPE_CHECKING:
-    from trio_dynomite.testing.storms.workload import Workload
+    from trio_dynomite.testing.storms.asking import Asking
 
 ANY = object()
 """Matches any reply."""
@@ -43,7 +43,7 @@ class Read:
 class Target:
     """Keys with a writer, and their allowed states."""
 
-    workload: Workload
+    workload: Asking
     key: bytes
     home: list[str]
     """The nodes that the clients use, all in one datacenter."""
