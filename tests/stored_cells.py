@@ -2,11 +2,12 @@
 
 from collections.abc import Iterable
 from math import copysign
+from struct import unpack
 
 from xxhash import xxh3_64_digest, xxh3_64_intdigest
 
 from trio_dynomite.data.cells import Element, score_of
-from trio_dynomite.data.codec import decode_record, encode_record, score_in, sortable
+from trio_dynomite.data.codec import decode_record, encode_record, sortable, unsigned, unsigned_in
 from trio_dynomite.data.record import EXPIRY, STAMP, VALUE, Record, digest, tombstone
 from trio_dynomite.storage.rocksdb.deferred import Pair
 from trio_dynomite.storage.rocksdb.disk import BODY_PREFIX_BYTES
@@ -14,6 +15,12 @@ from trio_dynomite.storage.rocksdb.disk import BODY_PREFIX_BYTES
 PLACE_BYTES, NUMBER_BYTES = 6, 8
 Scored = tuple[float, bytes]
 Burial = tuple[dict[bytes, bytes], list[bytes], int, list[bytes]]
+
+
+def score_in(data: bytes) -> float:
+    """The inverse of `sortable`."""
+    bits, sign = unsigned_in(data), 1 << 63
+    return unpack(">d", unsigned(bits ^ (sign if bits & sign else 2 * sign - 1)))[0]
 
 
 def sign_of(score: float) -> bytes:

@@ -68,8 +68,8 @@ class NativeSubject:
             NodeSettings(name=f"n{at}", rack=f"r{at}", client_port=at, peer_port=10 + at, admin_port=20 + at)
             for at in (1, 2)
         )
-        # On a plain store, Python's functions run every command.
-        make_store = (rocks_store if self.is_queue else NativeStore) if self.is_native else MemoryStore
+        in_memory = NativeStore if self.is_native else MemoryStore
+        make_store = rocks_store if self.is_queue else in_memory
         cluster = Cluster(partitioner=self.partitioner, primaries="one rack" if self.is_queue else "spread")
         own = {"limits": self.limits, "nodes": nodes}
         raw = assemble(
@@ -83,7 +83,9 @@ class NativeSubject:
         )
         self.server, self.hub = raw.server, make_hub(raw, self._fail, self._read_clocks)
         self.memcached = Memcached(self.server, ITEM_MAX)
-        assert (self.server.connections.native is not None) is self.is_native
+        assert (raw.native is not None) is (self.is_native or self.is_queue)
+        if raw.native is not None:
+            raw.native.declines_all = not self.is_native
         self.hub.turn(lambda: serve_at_once(raw.coordinator))
         peer = raw.coordinator.roster.peers["n2"]
         peer.hints = self._hints = Hints(peer.hints)

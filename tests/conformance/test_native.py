@@ -538,9 +538,10 @@ def test_native_core_obeys_a_changed_client_query_buffer_limit() -> None:
 
 
 @pytest.mark.usefixtures("few_slots")
-@pytest.mark.parametrize("is_native", [True, False])
-def test_transaction_that_fills_the_memory_runs_its_script(is_native: bool) -> None:
-    subject = NativeSubject(is_native)
+@pytest.mark.parametrize("uses_core", [True, False])
+def test_transaction_that_fills_the_memory_runs_its_script(uses_core: bool) -> None:
+    subject = NativeSubject(True)
+    subject.server.connections.native.declines_all = not uses_core
     wire, fill = subject.connect(), "SETRANGE big 200000 x"
     assert b"-OOM" in asked(subject, wire, "CONFIG SET maxmemory 100000", fill, "SET k 1", "DEL big")
 

@@ -17,6 +17,7 @@ from trio_dynomite.data.entry_id import ID_MAX
 from trio_dynomite.data.ranges import ROOT, RangeReader, branches_of
 from trio_dynomite.data.record import ABSENT, COUNTS, Record, tombstone
 from trio_dynomite.native.cells import NativeCells
+from trio_dynomite.native.tree import free_garbage
 from trio_dynomite.storage.native_bodies import NativeBodies
 
 SEEDS = range(max(1, int(2 * TIMES)))
@@ -132,13 +133,13 @@ def test_large_native_sorted_set_equals_pythons_while_it_shrinks() -> None:
 
 
 def test_a_large_body_is_freed_in_steps() -> None:
-    containers, body = NativeBodies(), NativeCells(SET)
+    body = NativeCells(SET)
     for number in range(50_000):
         body.put(b"%d" % number, (1, b"", 0, 0, None))
-    while containers.free_garbage():
+    while free_garbage():
         pass
     del body
-    assert [containers.free_garbage(), containers.free_garbage()] == [True, False]
+    assert [free_garbage(), free_garbage()] == [True, False]
 
 
 @pytest.mark.parametrize("make", [PythonCells, NativeCells], ids=["python", "native"])

@@ -9,9 +9,7 @@ Graph = Mapping[str, set[str]]
 TANGLES = {
     "cli._nodes": 2,
     "network.hub.hub": 2,
-    "server.memcached.session": 5,
     "testing.simulation": 3,
-    "testing.storms.workload": 12,
 }
 """The exceptions. A tangle is a group of modules that all import each other, directly or not. Each entry has
 the central module of a tangle, and the most modules that it may have. Lower a number or remove an entry;

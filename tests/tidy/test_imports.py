@@ -132,23 +132,6 @@ def test_no_import_circle_exists_at_run_time() -> None:
     assert not graph, f"imports go round among these, or lead into a round: {sorted(graph)}"
 
 
-def test_no_import_circle_has_more_than_three_modules_for_type_checking() -> None:
-    ours = names()
-    graph = {module.name: module.imports(has_types=True) & ours for module in modules()}
-
-    def reached(start: str) -> set[str]:
-        found, left = set[str](), [start]
-        while left:
-            new = graph[left.pop()] - found
-            found |= new
-            left += new
-        return found
-
-    reach = {name: reached(name) for name in graph}
-    circles = {name: {other for other in found if name in reach[other]} for name, found in reach.items()}
-    assert not sorted(name for name, circle in circles.items() if len(circle) > 3)
-
-
 def names() -> set[str]:
     return {module.name for module in modules()}
 

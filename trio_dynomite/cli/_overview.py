@@ -52,8 +52,7 @@ class View(NamedTuple):
 def order(document: Document, view: View) -> list[Document]:
     """The nodes as they are listed: the highest first, and those that are down last."""
     field = SORTS[view.sort][1]
-    nodes = document["nodes"]
-    return sorted(nodes, key=lambda node: (sign(node) == DOWN, -(node[field] or 0)))
+    return sorted(document["nodes"], key=lambda node: (sign(node) == DOWN, -(node[field] or 0)))
 
 
 def screen(document: Document, view: View, width: int, height: int, style: Style) -> list[str]:

@@ -105,10 +105,3 @@ def sortable(score: float) -> bytes:
     """Encode a score in 8 bytes that sort like the scores; both zeros are equal."""
     bits: int = _unsigned.unpack(_double.pack(score + 0.0))[0]
     return _unsigned.pack(bits ^ (_ALL if bits & _SIGN else _SIGN))
-
-
-def score_in(data: bytes) -> float:
-    """Decode a score."""
-    bits: int = _unsigned.unpack(data)[0]
-    score: float = _double.unpack(_unsigned.pack(bits ^ (_SIGN if bits & _SIGN else _ALL)))[0]
-    return score

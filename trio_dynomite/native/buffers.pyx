@@ -1,7 +1,7 @@
 """Growing buffers, and functions that encode and decode numbers and strings.
 
-MessagePack values are written in their shortest form, as msgspec does, so that frames are the same with and
-without the core. The read functions decode data of peers. They return 1 if they have read a value. If another
+MessagePack values are written in their shortest form, as msgspec does, so that the core makes the same frames as
+Python. The read functions decode data of peers. They return 1 if they have read a value. If another
 type follows, or the value is incomplete, they return 0 and do not move.
 """
 

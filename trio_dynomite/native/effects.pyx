@@ -1,7 +1,7 @@
 """The effects of a turn, encoded for peers while commands run.
 
-Python code uses them like the flat list that replaces them without the core (`data/effect.py`). It adds
-values with `extend`. Reading values decodes all of them.
+Python code uses them like a flat list of effects (`data/effect.py`). It adds values
+with `extend`. Reading values decodes all of them.
 """
 
 cimport cython

@@ -98,7 +98,6 @@ class RawNode:
 
     def _watch_leftovers(self) -> Watch:
         """Watch where a late step of `end` can leave work for an earlier one."""
-
         coordinator = self.coordinator
         assert isinstance(coordinator.uncommitted, UncommittedWrites)
         return Watch(

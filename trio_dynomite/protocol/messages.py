@@ -584,7 +584,7 @@ class GroupEntry(Fields):
     request_id: int
     """0: none. It needs `Ability.REQUEST_IDS`."""
     requests: Any
-    """Lists of arguments. With the native core, they stay encoded."""
+    """Lists of arguments. They stay encoded if the core sends or runs them."""
     lane: int
     """The requests of a lane belong to one client and must stay in order; 0: no lane."""
     again: int

@@ -31,7 +31,6 @@ def _is_regular(spec: CommandSpec) -> bool:
 
 def core_commands() -> Commands:
     """Make the table of one core."""
-
     children = [spec for parent in SPECS.values() for spec in parent.subcommands.values() if is_on_keys(spec)]
     others = {*_OF_SESSIONS, *[spec.container.encode() for spec in children]}
     specs = [spec for name, spec in SPECS.items() if is_on_keys(spec) or name in others]

@@ -97,7 +97,6 @@ class NativeServer:
     """All that `_learn_modes` and `_learn_ring` depend on."""
 
     def __attrs_post_init__(self) -> None:
-
         server, coordinator = self.server, self.server.coordinator
         self._modes = Watch(
             (self, "_is_late declines_all"),
@@ -116,7 +115,6 @@ class NativeServer:
 
     def admit(self, connection: Connection) -> None:
         """Give the core a part in serving a new client."""
-
         connection.client = client = Client(connection.session, self.core.resumed)
         client.resume = partial(self._resume, connection, client)
 
@@ -393,7 +391,6 @@ def _log_slow(server: Server, session: Session, slow: bytes | list[bytes], secon
 
 
 def _set_ring(core: Core, table: RoutingTable, sender: Sender) -> None:
-
     sender.native_effects = Effects
     natives = []
     for replica_set in table.replica_sets:

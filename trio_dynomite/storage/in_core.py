@@ -26,17 +26,27 @@ class InCore(Store):
 
     strings: Keyspace = field(init=False)
     """The native core's view of the store."""
+    merger: Merger = field(init=False)
+    """Its view of the collections."""
     _table: Table = field(init=False)
+    _bodies: NativeBodies = field(factory=NativeBodies, init=False)
     _merge_other: Callable[..., bool] = field(init=False)
     """Merges an effect that the core cannot, as `_apply` does."""
 
     def _make_table(self) -> None:
         """Make the table, which also has the figures of the slots."""
-
         self._table = table = records.Table(SLOTS)
         self.sums, self.absent_at = records.Sums(table), records.AbsentAt(table)
         self.dead, self.dated, self.dates = (records.Counts(table, one) for one in ("dead", "dated", "dates"))
-        self.strings, self._merge_other = Keyspace(table), self._apply
+        self._merge_other = super()._apply
+        self.merger = Merger(table, self, self._bodies, self._merge_other)
+        self.strings = Keyspace(table)
+        self.strings.merger = self.merger
+
+    @property
+    def containers(self) -> Containers:
+        """As in `Store`. The lists and streams of a storage server note their changes in Python."""
+        return MEMORY if self.capabilities.is_remote else self._bodies
 
     @property
     def is_numbered(self) -> bool:
@@ -93,26 +103,6 @@ class InCore(Store):
     def slot_digests(self, slots: list[int]) -> list[int]:
         """Return the digest of each slot."""
         return self.sums.digests(slots, self.flush_stamps)  # type: ignore[attr-defined, no-any-return]
-
-
-@define(repr=False, slots=False)
-class BodiesInCore(InCore):
-    """One whose collections are native, too."""
-
-    merger: Merger = field(init=False)
-    """The native core's view of them."""
-    _bodies: NativeBodies = field(factory=NativeBodies, init=False)
-
-    def _make_table(self) -> None:
-
-        super()._make_table()
-        self.merger = Merger(self._table, self, self._bodies, super()._apply)
-        self.strings.merger, self._merge_other = self.merger, super()._apply
-
-    @property
-    def containers(self) -> Containers:
-        """As in `Store`. The lists and streams of a storage server note their changes in Python."""
-        return MEMORY if self.capabilities.is_remote else self._bodies
 
     def _apply(self, slot: int, kind: int, key: bytes, stamp: int, payload: Any, expires_ms: int) -> bool:
         if type(payload) is Built and kind in ACTS:

@@ -19,7 +19,7 @@ from trio_dynomite.native.tree import free_garbage
 from trio_dynomite.native.usage import Usage
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.expiry_index import ExpiryIndex
-from trio_dynomite.storage.in_core import BodiesInCore
+from trio_dynomite.storage.in_core import InCore
 from trio_dynomite.storage.listing import Tally
 from trio_dynomite.storage.store import Store
 
@@ -41,7 +41,7 @@ class MemoryStore(Store):
 
 
 @define(repr=False)
-class NativeStore(BodiesInCore, MemoryStore):
+class NativeStore(InCore, MemoryStore):
     """The records of one node in the native core's table. Only a snapshot outlives the process."""
 
     _calendar: Calendar = field(init=False)
@@ -84,12 +84,10 @@ class NativeStore(BodiesInCore, MemoryStore):
 
     def encode_page(self, slot: int, room: int) -> tuple[list[bytes], Iterable[bytes]]:
         """Return a snapshot's page with the usual records of a slot, and its other keys."""
-
         return encode_page(self.strings, slot, room)
 
     def load_page(self, slot: int, page: list[bytes]) -> list[bytes]:
         """Store the usual records of a snapshot's page, and return a page with the others."""
-
         if self.usage is not None:  # the core learns of it only when it serves
             return page
         newest, rest = load_page(self.strings, slot, page)
@@ -98,7 +96,6 @@ class NativeStore(BodiesInCore, MemoryStore):
 
     def new_usage(self, clock: HybridClock, rng: Chance) -> Usage:
         """Make an object for `usage`."""
-
         return Usage(self._table, clock, rng)
 
     def collect_plain(self, slots: list[int], horizon: int) -> tuple[int, list[int]]:

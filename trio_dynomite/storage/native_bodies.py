@@ -1,6 +1,6 @@
 """Move the bodies of collections into the native core's containers.
 
-Frames, snapshots and commands make bodies on the `MemoryContainers`. A store with the core converts each one
+Frames, snapshots and commands make bodies on the `MemoryContainers`. A store in the core converts each one
 when it becomes a record's body, as an engine on disk does.
 """
 

@@ -8,7 +8,7 @@ from attrs import define, field
 
 from trio_dynomite.native.usage import Usage
 from trio_dynomite.native.views import Access
-from trio_dynomite.storage.in_core import BodiesInCore
+from trio_dynomite.storage.in_core import InCore
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.reads import NOT_READ
 from trio_dynomite.storage.sequences import ListView, StreamView
@@ -41,8 +41,7 @@ class NativeKeyspace(StoreKeyspace):
     _access: Any = field(init=False)
 
     def __attrs_post_init__(self) -> None:
-
-        assert isinstance(self.store, BodiesInCore)
+        assert isinstance(self.store, InCore)
         self._access = access = Access(self.store.merger, self, StoreKeyspace, _VIEWS, NOT_READ)
         self.patch, self.kind, self.expires_ms = access.patch, access.kind, access.expires_ms
         self.expire, self.delete = access.expire, access.delete
@@ -61,4 +60,4 @@ class NativeKeyspace(StoreKeyspace):
 
 def keyspace_class(store: Store) -> type[StoreKeyspace]:
     """Return the fastest keyspace for a store."""
-    return NativeKeyspace if isinstance(store, BodiesInCore) else StoreKeyspace
+    return NativeKeyspace if isinstance(store, InCore) else StoreKeyspace

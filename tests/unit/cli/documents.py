@@ -36,7 +36,9 @@ def node(name: str, datacenter: str = "dc1", rack: str = "a", **fields: Any) -> 
         "memory_bytes": 536_400_000,
         "memory_limit_bytes": 0,
         "clients": 42,
+        "stores": True,
         "requests_per_second": 1961,
+        "load_per_second": fields.get("requests_per_second", 1961),
         "latency_p50_seconds": 0.0004,
         "latency_p99_seconds": 0.001856,
         "failed_per_second": 0,
@@ -47,6 +49,7 @@ def node(name: str, datacenter: str = "dc1", rack: str = "a", **fields: Any) -> 
         "history": {
             "step_seconds": 15,
             "requests_per_second": [None, *range(59)],
+            "load_per_second": [None, *range(59)],
             "latency_p50_seconds": [0.0004] * 60,
             "latency_p99_seconds": [0.002] * 60,
         },
@@ -89,6 +92,7 @@ def datacenter(name: str, nodes: list[dict[str, Any]], parts: int = 3, **fields:
                 "replicas": [each["name"] for each in replicas],
                 "leader": serving[0] if serving else None,
                 "serving": len(serving),
+                "writers": serving,
                 "is_readable": len(serving) * 2 > len(replicas),
                 "is_writable": len(serving) * 2 > len(replicas),
             }

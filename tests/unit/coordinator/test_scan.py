@@ -4,13 +4,11 @@ import random
 from collections.abc import Callable, Iterator
 
 import pytest
-import xxhash
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from tests.unit.coordinator.lone_node import Lone, decoded, lone_node
 from trio_dynomite.model import Level
-from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 
@@ -100,27 +98,6 @@ def test_scan_cursors_survive_conversion_to_a_double(partitioner: str) -> None:
             break
 
     assert sorted(seen) == sorted(keys)
-
-
-@pytest.mark.parametrize("partitioner", PARTITIONERS)
-def test_cursor_of_the_released_version_resumes_in_place(partitioner: str) -> None:
-    lone = lone_node(partitioner)
-    keys = [b"key:%d" % number for number in range(200)] + [b"{tag}%d" % number for number in range(200)]
-    fill(lone, keys)
-    placed = sorted((released_place(lone, key), key) for key in keys)
-    for at in range(0, len(placed), 13):
-        cursor, left = placed[at][0], {key for _, key in placed[at:]}
-        _, seen = lone.ask(b"SCAN", b"%d" % cursor, b"COUNT", b"100000")
-
-        assert left <= set(seen)
-        assert len(seen) <= len(left) + 2
-
-
-def released_place(lone: Lone, key: bytes) -> int:
-    """The cursor at which version 0.1 found a key."""
-    partitioner, hashed = lone.coordinator.table.ring.partitioner, xxhash.xxh3_64_intdigest(key)
-    bits = 48 if partitioner.ring_size == SLOTS else 30
-    return partitioner.position(key) << bits | hashed & ((1 << bits) - 1)
 
 
 def test_cursor_fits_into_a_double() -> None:

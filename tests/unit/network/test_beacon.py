@@ -56,10 +56,8 @@ def look_s() -> float:
     return LOOK_S
 
 
-@pytest.fixture(params=[True, False], ids=["native", "Python"])
-def node(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch, look_s: float) -> Iterator[Node]:
-    if not request.param:
-        monkeypatch.setattr(beacon, "compiled", lambda module, name, instead: instead)
+@pytest.fixture
+def node(look_s: float) -> Iterator[Node]:
     with socket.socket(type=socket.SOCK_DGRAM) as own, socket.socket(type=socket.SOCK_DGRAM) as peer:
         peer.bind((HOST, 0))
         peer.setblocking(False)

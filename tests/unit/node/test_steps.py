@@ -1,6 +1,5 @@
 """A step runs exactly if one of its signs holds, with and without the core."""
 
-from collections.abc import Callable
 from functools import partial
 from types import SimpleNamespace
 from typing import Any
@@ -10,11 +9,8 @@ from attrs import define
 from hypothesis import given
 from hypothesis import strategies as st
 
-from trio_dynomite.native import steps
-from trio_dynomite.native.steps import Step, filled, present, reached, told
+from trio_dynomite.native.steps import Step, filled, in_order, present, reached, told
 
-both_ways = pytest.mark.parametrize("in_order", [steps.in_order, lambda *each: steps.in_python(each)])
-InOrder = Callable[..., Callable[[], None]]
 VALUES = st.sampled_from([None, False, True, 0, 7, [], [0], {}, {0: 0}, set(), {0}, b"", b"x"])
 NUMBERS = st.integers(-2, 2) | st.floats(-2, 2)
 
@@ -25,11 +21,8 @@ class Slots:
     second: Any = None
 
 
-@both_ways
 @given(kind=st.sampled_from([Slots, SimpleNamespace]), first=VALUES, second=VALUES, is_told=st.booleans())
-def test_step_runs_once_if_any_sign_holds(
-    in_order: InOrder, kind: Any, first: object, second: object, is_told: bool
-) -> None:
+def test_step_runs_once_if_any_sign_holds(kind: Any, first: object, second: object, is_told: bool) -> None:
     owner, ran = kind(first=None, second=None), list[int]()
     signs = [filled(owner, "first second"), present(owner, "first"), [], told(lambda: is_told)]
     take = in_order(*[(partial(ran.append, at), its) for at, its in enumerate(signs)])
@@ -40,9 +33,8 @@ def test_step_runs_once_if_any_sign_holds(
     assert ran == [at for at, runs in enumerate([first or second, first is not None, True, is_told]) if runs]
 
 
-@both_ways
 @given(number=NUMBERS, limit=st.none() | NUMBERS)
-def test_number_reaches_its_limit(in_order: InOrder, number: float, limit: float | None) -> None:
+def test_number_reaches_its_limit(number: float, limit: float | None) -> None:
     owner, ran = Slots(), list[bool]()
     take = in_order((partial(ran.append, True), reached(owner, "first", owner, "second")))
     owner.first, owner.second = number, limit
@@ -52,8 +44,7 @@ def test_number_reaches_its_limit(in_order: InOrder, number: float, limit: float
     assert bool(ran) is (limit is None or number >= limit)
 
 
-@both_ways
-def test_step_sees_the_work_of_earlier_steps_only(in_order: InOrder) -> None:
+def test_step_sees_the_work_of_earlier_steps_only() -> None:
     owner, ran = Slots(), list[str]()
     early: Step = partial(ran.append, "early"), filled(owner, "first")
     late: Step = partial(ran.append, "late"), filled(owner, "first")
@@ -63,8 +54,7 @@ def test_step_sees_the_work_of_earlier_steps_only(in_order: InOrder) -> None:
     assert ran == ["late"]
 
 
-@both_ways
-def test_field_without_a_value_raises_and_ends_the_steps(in_order: InOrder) -> None:
+def test_field_without_a_value_raises_and_ends_the_steps() -> None:
     owner, ran = Slots(), list[bool]()
     take = in_order((lambda: None, filled(owner, "first")), (partial(ran.append, True), []))
     del owner.first

@@ -12,8 +12,9 @@ from hypothesis import strategies as st
 from sortedcontainers import SortedDict, SortedList
 
 from tests.engines import folder
+from tests.stored_cells import score_in
 from trio_dynomite.data.buckets import Buckets
-from trio_dynomite.data.codec import decode_record, encode_record, score_in, sortable
+from trio_dynomite.data.codec import decode_record, encode_record, sortable
 from trio_dynomite.data.record import Record
 from trio_dynomite.storage.rocksdb.containers import DiskContainers
 from trio_dynomite.storage.rocksdb.disk import Disk

@@ -105,10 +105,16 @@ class Epochs:
 
     def has_base_of(self, call: AskVote) -> bool:
         """Whether this node has the epoch that a proposer changes."""
-        known_map = self.table.known_map
-        if known_map.packed != call.cluster_map:
+        roster, table, ring = self.roster, self.table, self.roster.own.ring
+        if table.known_map.packed != call.cluster_map:
             return False
-        return known_map.is_voted or call.ring_digest == self.roster.own.ring.digest
+        if table.known_map.is_voted or call.ring_digest == ring.digest:
+            return True
+        if table.has_seeds or not roster.has_served:
+            return False
+        # A node that was started empty may have begun with an edited file.
+        listed = Ring.of(table.listed.values(), ring.partitioner, spread=roster.settings.spreads)
+        return call.ring_digest == listed.digest
 
     # The owners before it
 

@@ -198,6 +198,11 @@ def nothing_done(reason: str) -> bytes:
     return error(f"NOREPLICAS {reason}; nothing was written")
 
 
+def overloaded(reason: str) -> bytes:
+    """The error for a request that found no room."""
+    return error(f"OVERLOADED {reason}; nothing was done, try again")
+
+
 _UNDONE = (b"-NOREPLICAS", b"-TIMEOUT", b"-OVERLOADED", b"-OOM", b"-MISCONF")
 
 

@@ -298,9 +298,9 @@ END = SLOTS << PLACE_BITS
 def place_of(text: bytes) -> int:
     """Return the place that a client's cursor means. Raises CommandError."""
     cursor = cursor_argument(text)
-    if cursor >= END >> FINE_BITS or not text.isdigit():
+    if cursor >= END or not text.isdigit():
         raise CommandError("ERR invalid cursor")
-    return cursor << FINE_BITS
+    return min(cursor << FINE_BITS, END - 1)
 
 
 _TYPES = frozenset([b"string", b"list", b"set", b"zset", b"hash", b"stream"])

@@ -15,6 +15,7 @@ from attrs import define, field
 from trio_dynomite.cluster.links.acceptor import Answer
 from trio_dynomite.cluster.links.packed import size_of
 from trio_dynomite.cluster.liveness.peer import Peer
+from trio_dynomite.cluster.replication.batch import overloaded
 from trio_dynomite.commands.refusals import quoted
 from trio_dynomite.commands.table import QUICK, find
 from trio_dynomite.coordinator.forwarding.bundles import Bundles, Ran
@@ -26,7 +27,6 @@ from trio_dynomite.coordinator.forwarding.parts import (
     spec_of,
     undone,
 )
-from trio_dynomite.coordinator.limits.load import overloaded
 from trio_dynomite.coordinator.requests.internal_commands import INTERNAL, uses_of
 from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.coordinator.requests.request import NOBODY, Request

@@ -188,7 +188,7 @@ class Eviction:
         self.is_limited = limit > 0 or store.health.refusal is not None
         self._stuck_at, self.was_full, self._slack = -1, False, 0
         self.garbage.configure(limit, self.policy)
-        if not isinstance(store, NativeStore):
+        if not store.capabilities.is_in_memory:
             self._track_hot_keys()
             return
         if not (limit or tracks):
@@ -196,6 +196,7 @@ class Eviction:
                 store.usage.set_policy(NO_EVICTION)
             store.usage = keyspace.accesses = None
             return
+        assert isinstance(store, NativeStore)
         is_new = store.usage is None or "policy" in changed
         store.usage = usage = store.usage or store.new_usage(keyspace.clock, keyspace.rng)
         usage.log_factor, usage.decay_minutes = self.log_factor, self.decay_minutes

@@ -9,8 +9,8 @@ One request or group uses at most half of the bytes, however large it is, so tha
 
 from attrs import define, field
 
+from trio_dynomite.cluster.replication.batch import overloaded
 from trio_dynomite.coordinator.counters import Counters
-from trio_dynomite.protocol.replies import error
 
 
 @define(eq=False)
@@ -68,8 +68,3 @@ class Load:
 
 def _refusal(what: str, limit: str) -> bytes:
     return overloaded(f"{what} under way on this node, its limit (limits.{limit})")
-
-
-def overloaded(reason: str) -> bytes:
-    """Return the error for a request that found no room."""
-    return error(f"OVERLOADED {reason}; nothing was done, try again")

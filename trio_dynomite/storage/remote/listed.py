@@ -22,7 +22,7 @@ from trio_dynomite.native.server_cache import ServerCache
 from trio_dynomite.native.tree import free_garbage
 from trio_dynomite.storage.contract import SLOTS, SLOTS_OPEN, hash_of
 from trio_dynomite.storage.gate import AfterCommit
-from trio_dynomite.storage.in_core import BodiesInCore
+from trio_dynomite.storage.in_core import InCore
 from trio_dynomite.storage.metadata import Item
 from trio_dynomite.storage.remote.batched import FLUSH_STAMP, TRIAL, UNCOMMITTED, BatchedStore, Parcel
 from trio_dynomite.storage.remote.cache import Cache, Entry
@@ -52,7 +52,7 @@ PASSED = frozenset((*_STRINGS, *_COLLECTIONS))
 
 
 @define(repr=False)
-class ListedStore(BodiesInCore, BatchedStore):
+class ListedStore(InCore, BatchedStore):
     """The records of one node, on a server that can list them."""
 
     capabilities: ClassVar[Capabilities] = ENGINES["redis"]
@@ -106,7 +106,6 @@ class ListedStore(BodiesInCore, BatchedStore):
     # The records in the core's table (`split.py`)
 
     def _make_cache(self) -> SplitCache:
-
         self._make_table()
         self.cache = cache = SplitCache(self.cache_bytes, slot_of=self.slot_of, entry_of=self.driver.entry_of)
         passed = frozenset([name.encode() for name in PASSED - {"get"}])

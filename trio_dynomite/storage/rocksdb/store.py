@@ -33,7 +33,7 @@ from trio_dynomite.errors import ConfigError, ConfigProblem, NoRoomError, Unread
 from trio_dynomite.model import ENGINES, Capabilities
 from trio_dynomite.native.tree import free_garbage
 from trio_dynomite.storage.contract import KEYS_A_STEP, SLOTS
-from trio_dynomite.storage.in_core import BodiesInCore
+from trio_dynomite.storage.in_core import InCore
 from trio_dynomite.storage.listing import Tally
 from trio_dynomite.storage.metadata import Item
 from trio_dynomite.storage.rocksdb.bodies import used_of
@@ -65,7 +65,7 @@ _FULL = "No space left"
 
 
 @define(repr=False)
-class RocksStore(BodiesInCore):
+class RocksStore(InCore):
     """The records of one node in a RocksDB. The core's table is their cache. Not safe across threads."""
 
     capabilities: ClassVar[Capabilities] = ENGINES["rocksdb"]

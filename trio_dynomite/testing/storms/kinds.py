@@ -15,6 +15,7 @@ from trio_dynomite.testing.storms.refusing import RefusingStorm
 from trio_dynomite.testing.storms.searching import MovingSearchStorm, SearchStorm
 from trio_dynomite.testing.storms.spanning import SpanningStorm, SpreadingStorm
 from trio_dynomite.testing.storms.storm import (
+    DiskStorm,
     FlushedStorm,
     LastingStorm,
     PartedStorm,
@@ -41,6 +42,7 @@ _KINDS = (
     SpanningStorm,
     SpreadingStorm,
     SlowStorm,
+    DiskStorm,
     MovingStorm,
     MinorityStorm,
     RefusingStorm,

@@ -347,3 +347,14 @@ class LastingStorm(Storm):
             self._blackout((0.0, 0.3, 1.5))
         else:
             super()._strike()
+
+
+@define(eq=False)
+class DiskStorm(Storm):
+    """The nodes have RocksDB, where Python's code changes all but the smallest collections."""
+
+    kind: ClassVar[str] = "disk"
+
+    def __attrs_post_init__(self) -> None:
+        Storm.__attrs_post_init__(self)
+        self.simulation.give_slow_disks(is_synced=True)

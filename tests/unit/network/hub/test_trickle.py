@@ -10,10 +10,8 @@ from tests.unit.network.hub.lines import Line, make_line
 from trio_dynomite.network.hub import trickle
 
 
-@pytest.fixture(params=["as installed", "in Python"])
-def line(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Iterator[Line]:
-    if request.param == "in Python":
-        monkeypatch.setattr(trickle, "compiled", lambda module, name, instead: instead)
+@pytest.fixture
+def line() -> Iterator[Line]:
     line = make_line(output_max=1 << 24)
     yield line
     line.hub.close()

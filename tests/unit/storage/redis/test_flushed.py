@@ -125,18 +125,15 @@ def test_evicted_flush_marker_delays_the_reconnect_until_redis_has_free_memory()
     assert room.needs_new_session
 
 
-def test_pending_identity_write_increments_the_flush_marker_only_once(
-    wire: SyncConnection, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_pending_identity_write_increments_the_flush_marker_only_once(wire: SyncConnection) -> None:
     """Each further request would make the node end its turn again, before it reads that reply."""
-    monkeypatch.setattr("tests.unit.storage.redis.node.listed_store_class", lambda: ListedStore)
     store = identified(wire)
     store.fetch([b"key"], lambda: None)
     wire.pump()
     before = store.write_counter
-    store.put(store.slot_of(b"key"), b"key", 1 << 80, b"sent", 0)
+    store.put(store.slot_of(b"key"), b"key", 1 << 80, b"sent" * 1000, 0)
     store.commit()
-    store.put(store.slot_of(b"key"), b"key", 1 << 81, b"waits", 0)
+    store.put(store.slot_of(b"key"), b"key", 1 << 81, b"waits" * 1000, 0)
     assert store.cache.dirty[b"key"].is_sent
 
     store.metadata.keep_identity(b"cluster with news")

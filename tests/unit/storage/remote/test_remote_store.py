@@ -23,6 +23,8 @@ from trio_dynomite.storage.remote.cache import NotFetchedError
 from trio_dynomite.topology.partitioner import redis_slot
 
 pytestmark = pytest.mark.slow
+LONG = bytes(3000)
+"""The writes of a longer string wait for each other. The core's table sends those of a short one at once."""
 
 
 def test_unfetched_key_gives_a_clear_error() -> None:
@@ -93,7 +95,7 @@ def test_key_that_changes_while_its_write_is_in_flight_is_sent_once_more() -> No
     store, server = connected()
     fetch(store, server, KEY)
     for number in range(5):
-        put(store, b"%d" % number, STAMP + number * TICK)
+        put(store, b"%d" % number + LONG, STAMP + number * TICK)
         store.commit()
     assert len(server.asked) == 1
     server.answer(1)
@@ -102,24 +104,24 @@ def test_key_that_changes_while_its_write_is_in_flight_is_sent_once_more() -> No
     assert len(server.asked) == 1
     server.answer(1)
     assert not store.gate.is_shut
-    assert at_server(server) == packed((STAMP + 4 * TICK, b"4", 0, 0, None))
+    assert at_server(server) == packed((STAMP + 4 * TICK, b"4" + LONG, 0, 0, None))
 
 
 def test_later_commits_wait_for_a_key_whose_write_is_in_flight() -> None:
     store, server = connected()
     fetch(store, server, b"a", b"b")
-    put(store, b"1", STAMP, b"a")
+    put(store, b"1" + LONG, STAMP, b"a")
     store.commit()
-    put(store, b"2", STAMP + TICK, b"a")
+    put(store, b"2" + LONG, STAMP + TICK, b"a")
     store.commit()
-    put(store, b"3", STAMP + 2 * TICK, b"b")
+    put(store, b"3" + LONG, STAMP + 2 * TICK, b"b")
     store.commit()
     assert server.answer() == 1
     store.commit()
     assert (store.gate.safe, store.gate.is_shut, at_server(server, b"b")) == (1, True, None)
     assert server.answer() == 1
     assert not store.gate.is_shut
-    assert at_server(server, b"b") == packed((STAMP + 2 * TICK, b"3", 0, 0, None))
+    assert at_server(server, b"b") == packed((STAMP + 2 * TICK, b"3" + LONG, 0, 0, None))
 
 
 def test_version_conflict_at_the_server_is_merged_and_keeps_the_newer_value() -> None:
@@ -170,7 +172,7 @@ def test_cache_evicts_only_unneeded_records() -> None:
     store.pin([b"pinned"])
     put(store, b"1", STAMP)
     store.commit()
-    for number in range(60):
+    for number in range(2000):
         fetch(store, server, b"other:%d" % number)
         store.commit()
     assert store.missing([b"pinned"]) == []
