@@ -279,9 +279,10 @@ class Walk:
     def _end(self, reply: bytes) -> None:
         if self.is_flush and self.has_begun and is_error(reply):
             reply = partly_done(reply)
-        self.reply = reply
-        if self.waiter is not None:
-            self.waiter.done(reply)
+        self.reply, waiter = reply, self.waiter
+        del self.waiter, self.fold, self.finish  # they may point back here, and a cycle would keep the keys
+        if waiter is not None:
+            waiter.done(reply)
 
 
 @define(eq=False)

@@ -79,7 +79,9 @@ class JointReads:
     def _one_less(self) -> None:
         self._missing -= 1
         if not self._missing:
-            self._next()
+            then = self._next
+            del self._next  # it refers to this object, and such a cycle would keep the replies
+            then()
 
     def _read_here(self, bundle: Bundle) -> None:
         replica_set, options = bundle.replica_set, bundle.options
