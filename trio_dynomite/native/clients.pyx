@@ -362,6 +362,10 @@ cdef class Client:
         """Whether the core keeps bytes of requests that it has not taken."""
         return bool(self.rest) or self.start.size > 0
 
+    def unfinished(self) -> tuple[int, int] | None:
+        """Return the received and the wanted bytes of the request whose rest the core waits for, if any."""
+        return (self.start.size, self.wanted) if self.start.size else None
+
     cpdef keep(self, bytes data):
         """Keep bytes until all earlier requests have their replies. Then `resume` is called."""
         self.is_held = True

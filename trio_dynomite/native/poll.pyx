@@ -103,6 +103,11 @@ cdef size_t _share(Socket socket) noexcept:
     return min((last + waiting) // 2, <size_t>READ_BYTES)
 
 
+cdef inline bint _has_much_to_come(Client client) noexcept:
+    """Whether the core waits for a request that may have to take turns (`server/connection/intake.py`)."""
+    return client.start.size and client.wanted > 2 * READ_BYTES
+
+
 @cython.final
 cdef class Loop:
     """Runs the turns of one node while they follow each other."""
@@ -242,7 +247,10 @@ cdef class Loop:
             size = 0
         elif socket.tls is not None:
             data, size = _plain, socket.tls.decrypt(_input, size, _plain, PLAIN_BYTES)
+        cdef bint had_much_to_come = _has_much_to_come(client)
         self.core.receive(client, data, size)
+        if had_much_to_come or _has_much_to_come(client):
+            client.session.connection.note_input()
         if socket.tls is not None and socket.tls.is_pythons:
             client.keep(b"")
         return True

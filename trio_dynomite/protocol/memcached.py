@@ -54,6 +54,11 @@ class RequestReader:
         """Whether the next bytes begin a request, and the client need not log in first."""
         return not (self._rest or self._needed or self._passed_over) and self.log_in is None
 
+    @property
+    def unfinished(self) -> tuple[int, int]:
+        """The received bytes of an incomplete request, and its size as far as it is known."""
+        return len(self._rest), max(len(self._rest), self._needed)
+
     def take_start(self, most: int) -> bytes:
         """Forget the incomplete request and return its bytes, unless they are more than `most`."""
         line = self._line + b"\n" if self._needed else b""

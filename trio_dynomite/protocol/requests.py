@@ -87,6 +87,11 @@ class RequestReader:
         """Whether a command is incomplete."""
         return bool(self._rest) or self._unfinished is not None
 
+    @property
+    def unfinished(self) -> tuple[int, int]:
+        """The received bytes of an incomplete command, and its size as far as it is known."""
+        return self._held + len(self._rest), self._held + max(len(self._rest), self._wanted)
+
     def take_start(self, most: int) -> bytes:
         """Forget the incomplete command and return its bytes, unless it takes more memory than `most`."""
         if self._held + len(self._rest) > most:

@@ -202,6 +202,11 @@ class Session:
         """As in `Runner`."""
         return self.reader.is_within
 
+    @property
+    def unfinished(self) -> tuple[int, int]:
+        """As in `Runner`."""
+        return self.reader.unfinished
+
     def take_start(self, most: int) -> bytes:
         """As in `Runner`."""
         return self.reader.take_start(most)

@@ -75,6 +75,7 @@ class Channel:
     _waiting: int = 0
     """Bytes in `_out` and `_trickle`."""
     _held: bool = False
+    _waits_for_turn: bool = False
     _is_touched: bool = False
     """It is in the hub's list of channels with output."""
     _is_full: bool = False
@@ -268,7 +269,8 @@ class Channel:
         unsent = self.unsent
         is_drained = self._is_full and unsent <= self.output_max // 2
         self._is_full = unsent > self.output_max or (self._is_full and not is_drained)
-        reads = not self._held and unsent <= self.output_max and not (self._is_full and self.spool_max)
+        is_paused = self._held or self._waits_for_turn
+        reads = not is_paused and unsent <= self.output_max and not (self._is_full and self.spool_max)
         # A socket that can be written to wakes the hub for the spool.
         wanted = (reads or self._is_spooling, self._pending is not None or (reads and bool(self.spool)))
         if wanted != self._watched:
@@ -280,6 +282,12 @@ class Channel:
     def hold(self, held: bool) -> None:
         """Pause or resume reading."""
         self._held = held
+        if not self.is_closed:
+            self._watch()
+
+    def wait_for_turn(self, waits: bool) -> None:
+        """Like `hold`, and independent of it."""
+        self._waits_for_turn = waits
         if not self.is_closed:
             self._watch()
 

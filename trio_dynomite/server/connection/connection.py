@@ -22,6 +22,7 @@ from trio_dynomite.protocol.arrays import elements
 from trio_dynomite.protocol.pipe import Lost, Pipe
 from trio_dynomite.protocol.replies import OK, QUEUED, is_failure
 from trio_dynomite.server.connection.backlog import Backlog, Condition
+from trio_dynomite.server.connection.intake import Intake
 from trio_dynomite.server.connection.output import DEFAULT_LIMITS, OutputLimit, class_of
 from trio_dynomite.server.connection.reserve import Reserve
 from trio_dynomite.server.connection.skipping import Input, Skipping
@@ -68,6 +69,10 @@ class Runner(Protocol):
     @property
     def is_within(self) -> bool:
         """Whether it has read a part of a request."""
+
+    @property
+    def unfinished(self) -> tuple[int, int]:
+        """The received bytes of its incomplete request, and its size as far as it is known."""
 
     def parse(self, data: bytes) -> None:
         """Pass the commands in bytes that the native core has not taken to `run_or_wait`."""
@@ -142,6 +147,7 @@ class Connections:
     """Those whose next command waits for the end of CLIENT PAUSE."""
     full: dict[Connection, None] = field(factory=dict)
     """Those that wait for room for replies."""
+    intake: Intake = field(factory=Intake)
     modes: int = 0
     """What makes the commands of all take the long path (`modes.py`)."""
     pushes_limits: Mapping[str, OutputLimit] = DEFAULT_LIMITS
@@ -162,6 +168,7 @@ class Connections:
 
     def tick(self) -> None:
         """Let those go on that have room by now. So none depends on being told."""
+        self.intake.tick(self.coordinator.turn.mono_s)
         full, self.full = self.full, {}
         for connection in full:
             connection.go_on()
@@ -297,6 +304,25 @@ class Connection:
             else:
                 native.received(self, self.client, data)
         self.review_reserve()
+        self.note_input()
+
+    def note_input(self) -> None:
+        """Let a large request wait for its turn (`intake.py`). The native core calls it, too."""
+        if not self.is_closing:
+            self.shared.intake.note(self, self.shared.coordinator.turn.mono_s)
+
+    @property
+    def unfinished(self) -> tuple[int, int]:
+        """As in `Sender`."""
+        in_core = None if self.client is None else self.client.unfinished()
+        received, size = in_core or self.session.unfinished
+        queued = 0 if self.state.transaction is None else self.state.transaction.size
+        return queued + received, queued + size
+
+    def wait_for_turn(self, waits: bool) -> None:
+        """As in `Sender`."""
+        if self.input is not None:
+            self.input.wait_for_turn(waits)
 
     @property
     def commands_begun(self) -> int:
@@ -565,6 +591,7 @@ class Connection:
         self.shared.by_id.pop(self.state.id, None)
         self.shared.of_redis.pop(self.state.id, None)
         self.shared.paused.pop(self, None)
+        self.shared.intake.forget(self)
         self.shared.coordinator.blocking.gone(self)
         self.session.forget()
 

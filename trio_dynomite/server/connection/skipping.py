@@ -19,6 +19,9 @@ class Input(Protocol):
     def mark(self) -> None:
         """Mark the bytes that have arrived, and are not read yet."""
 
+    def wait_for_turn(self, waits: bool) -> None:
+        """Pause or resume reading, whether or not it is held (`intake.py`)."""
+
 
 @define(eq=False)
 class Skipping:

@@ -54,6 +54,11 @@ class MemcachedSession:
             and self.reader.is_ready
         )
 
+    @property
+    def unfinished(self) -> tuple[int, int]:
+        """As in `Runner`."""
+        return self.reader.unfinished
+
     def take_start(self, most: int) -> bytes:
         """As in `Runner`."""
         return self.reader.take_start(most)
