@@ -21,7 +21,7 @@ class Answer:
     replies: list[bytes] = field(factory=list)
     lanes: None = None
     request_id: None = None
-    acceptor: Any = field(factory=lambda: SimpleNamespace(writing=set(), unsent=0, unanswered=0))
+    acceptor: Any = field(factory=lambda: SimpleNamespace(writing=set(), under_way=0))
 
     def made(self, before: int) -> None:
         pass
