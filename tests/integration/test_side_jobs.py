@@ -4,6 +4,7 @@ import os
 import signal
 from collections import Counter
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -12,7 +13,15 @@ import pytest
 import trio
 import trustme
 
-from tests.integration.test_services import Cluster, _collector, ask, cluster, running, until  # noqa: F401
+from tests.integration.test_services import (  # noqa: F401
+    Cluster,
+    _collector,
+    ask,
+    cluster,
+    connect,
+    running,
+    until,
+)
 from tests.servers import HoldPorts
 from tests.unit.node.test_side_jobs import InjectedError, fail, fail_once, names_given_to
 from trio_dynomite import logs
@@ -25,6 +34,7 @@ from trio_dynomite.node.process import NodeProcess
 from trio_dynomite.node.reload import Reload
 from trio_dynomite.node.services import ESSENTIAL, Services
 from trio_dynomite.protocol.calls import AskBackups
+from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.rocksdb import backups  # noqa: F401 - `few_slots` needs all modules loaded
 from trio_dynomite.storage.rocksdb.store import RocksStore
 from trio_dynomite.storage.snapshotter import Snapshotter
@@ -203,14 +213,26 @@ async def test_save_and_backups_fail_instead_of_hanging(
 async def test_an_exception_while_syncing_ends_the_node_without_a_reply(
     cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    heard, begin_sync = bytearray(), RocksStore.begin_sync
+
     async def write() -> None:
         more = f'[storage]\nengine = "rocksdb"\npath = "{tmp_path}"\n[rocksdb]\ndurability = "always"'
-        async with running(cluster("a", more)) as (node,):
-            monkeypatch.setattr(RocksStore, "begin_sync", fail)
-            await ask(node, "SET", "key", "value")
+        async with running(cluster("a", more)) as (node,), await connect(node) as stream:
+
+            def fail_with_the_write(store: RocksStore) -> int | None:
+                # The node also syncs writes of its own, at any time.
+                return fail() if store.key_count(0, SLOTS - 1) else begin_sync(store)
+
+            monkeypatch.setattr(RocksStore, "begin_sync", fail_with_the_write)
+            await stream.send_all(b"SET key value\r\n")
+            with suppress(trio.BrokenResourceError):
+                heard.extend(await stream.receive_some())
+            if not heard:
+                await trio.sleep_forever()  # the node may close the connection before its exception arrives
 
     with pytest.RaisesGroup(InjectedError, flatten_subgroups=True):
         await write()
+    assert not heard
 
 
 async def test_a_failed_commit_ends_the_node_although_a_snapshot_has_run_the_turn(
