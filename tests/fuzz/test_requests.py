@@ -5,7 +5,7 @@ from functools import partial
 from tests.fuzz.spoiling import fuzz
 from tests.fuzz.streams import find_the_same
 from trio_dynomite.protocol import memcached
-from trio_dynomite.protocol.requests import Limits, RequestReader
+from trio_dynomite.server.requests import Limits, RequestReader
 
 ARRAYS = b"""\
 *3\r\n$3\r\nSET\r\n$1\r\nk\r\n$9\r\na\r\nb\0+(=\r\n*2\r\n$3\r\nGET\r\n$1\r\nk\r\n*0\r\n*-1\r\n\
@@ -25,15 +25,15 @@ ms YQ== 2 b MA C7\r\nhi\r\n\
 """
 
 
-def careful_reader() -> RequestReader:
-    """Return a reader that never uses hiredis."""
-    reader = RequestReader(Limits())
-    reader._is_careful = True
-    return reader
+class PythonReader(RequestReader):
+    """Never uses the native core."""
+
+    def _read_usual(self, data, start, commands):
+        return start
 
 
 def test_redis_readers_agree_on_damaged_requests() -> None:
-    makers = (careful_reader, partial(RequestReader, Limits()))
+    makers = (partial(PythonReader, Limits()), partial(RequestReader, Limits()))
     fuzz(lambda data: find_the_same(data, *makers), [ARRAYS, OTHER_STRINGS, INLINE])
 
 

@@ -75,11 +75,7 @@ container in a category belong to it, too."""
 TABLE: dict[bytes, CommandSpec] = {}
 """The node's own commands without subcommands, in lower and upper case."""
 QUICK: dict[bytes, CommandSpec] = {}
-"""Those of them that are quick.
-
-Sessions run them on a short path that counts and times a whole pipeline together (`statistics/tallies.py`),
-because none of them is slow on its own.
-"""
+"""Those of them that have one key, and are never slow."""
 
 
 def index() -> None:
@@ -153,7 +149,7 @@ def find(args: list[bytes]) -> CommandSpec | None:
 
     A container without a subcommand gives its own spec, whose arity rejects the request (except for COMMAND).
     """
-    spec = SPECS.get(args[0].lower())
+    spec = TABLE.get(args[0]) or SPECS.get(args[0].lower())
     if spec is None or len(args) == 1 or not spec.subcommands:
         return spec
     return spec.subcommands.get(args[1].lower())

@@ -83,9 +83,6 @@ def _run(request: Forward, outcomes: list[Loaded | Exception]) -> None:
     request.spec.handler = partial(restore, loader=partial(_decoded, outcomes))
     request.spec.waits_if = None
     request.resume()
-    if not request.is_waiting:  # its deadline keeps it for long
-        request.args = []
-        outcomes.clear()
 
 
 def _decoded(outcomes: list[Loaded | Exception], payload: bytes, string_max: int) -> Loaded:

@@ -113,7 +113,7 @@ cdef class Client:
     cdef size_t scripts_size  # of the requests that were taken last, if they end with a script and have to wait
     cdef bint is_ahead  # it has sent more before it had their replies
     cdef int waits  # how often the requests of one read have waited for a push
-    cdef readonly bint is_declined  # `rest` begins with a request that the core cannot run
+    cdef readonly Py_ssize_t declined  # so many bytes of `rest` are for Python; 0 if the core may go on with it
     cdef readonly bint is_held  # its connection was not read while the core had work
     cdef bint is_waiting  # `rest` waits for storage
     cdef bint has_fetched  # it has waited for the records of its first request

@@ -43,7 +43,7 @@ class Client:
     session: Runner
     resume: Callable[[], None]
     is_free: bool
-    is_declined: bool
+    declined: int
     is_held: bool
     is_closed: bool
     is_watching: bool

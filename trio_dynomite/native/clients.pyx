@@ -372,7 +372,7 @@ cdef class Client:
         if self.rest is not None:
             self.rest += data
             return
-        self.rest, self.is_declined = data, False
+        self.rest, self.declined = data, 0
         if self.division is None and not self.is_waiting:
             self.resumed.append(self)
 

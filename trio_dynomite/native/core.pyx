@@ -2,9 +2,10 @@
 
 It has no socket and no clock. The loop (`poll.pyx`) or a session (`server/native.py`) passes it bytes and the
 time. Each request is placed (`placing.pyx`). Then it runs here (`running.pyx`), or joins a bundle that waits for
-other nodes (`clients.pyx`). If the core cannot take a request, it keeps that request and all later bytes of the
-client for Python, which goes on when all earlier replies are there. So a client's requests run in order, and only
-one of the two has requests of a client at a time. The same holds while a request waits for storage.
+other nodes (`clients.pyx`). If the core cannot take a request, it **declines** it, and keeps it and all later bytes
+of the client. Python runs it when all earlier replies are there, and the core resumes when Python has answered. So a
+client's requests run in order, and only one of the two has requests of a client at a time. The same holds while a
+request waits for storage.
 
 The core works on copies of the node's clock and of a few settings: `enter` reads them, and `leave` writes them
 back. Only the core may start Python code that runs requests in between.
@@ -12,6 +13,7 @@ back. Only the core may start Python code that runs requests in between.
 
 cimport cython
 from cpython.object cimport PyObject
+from cpython.pyport cimport PY_SSIZE_T_MAX
 from libc.math cimport INFINITY
 from libc.stdint cimport int64_t, uint8_t, uint64_t
 from libc.string cimport memcmp
@@ -50,6 +52,8 @@ cdef enum:
     DC_QUORUM = 1
     UNKNOWN_BYTES = 1 << 12  # the size that is assumed for a reply that is not made yet
     WAITS_MAX = 4  # of one read's requests for their pushes
+    RUN_MIN = 4  # fewer requests cost less in Python than the turn in which the core would resume
+    WAITED_RUN_MIN = 16  # the same if each change between the two also waits for other nodes
     AHEAD = 64  # requests whose records are fetched together
     PUSHED_BYTES = 1 << 16  # more unsent messages are left to Python, which limits them
     GROUP_BYTES = 4 * LONG_BYTES  # when a group has made more, Python decides about its other requests
@@ -365,9 +369,11 @@ cdef class Core:
             return add(&client.start, at, self.end - at)
         client.keep(at[:self.end - at])
         client.is_held = False
-        client.is_declined = not client.is_waiting and (
-            client.division is None or (need != LATER and _reply_bytes(client) <= LONG_BYTES)
-        )
+        client.declined = 0
+        if client.is_waiting:
+            return 0
+        if client.division is None or (need != LATER and _reply_bytes(client) <= LONG_BYTES):
+            client.declined = _bytes_for_python(self, client, at)
         return 0
 
     cdef bint _waits_to_write(self, Client client, ReplicaSet replica_set, Request* request) except -1:
@@ -905,7 +911,7 @@ cdef class Core:
                 self.resumed.append(client)
         elif client.division.is_void and not client.is_closed:
             client.rest = client.division.reads + client.take_start() + (client.rest or b"")
-            client.is_declined, client.has_fetched = True, False
+            client.declined, client.has_fetched = PY_SSIZE_T_MAX, False
             self.resumed.append(client)
         elif not client.is_closed:
             if not client.out.size:
@@ -991,6 +997,31 @@ cdef class Core:
         finally:
             self.leave()
         return False
+
+
+cdef Py_ssize_t _bytes_for_python(Core core, Client client, const uint8_t* start) except -1:
+    """Return how many bytes Python takes from a declined request on. They end where a run of regular requests
+    begins, outside of transactions. A run has none of the declined command, which might be declined again."""
+    cdef Request request
+    cdef Command command, declined = None
+    cdef const uint8_t* at = start
+    cdef const uint8_t* run_start = start
+    cdef int run = 0, least = RUN_MIN if client.division is None else WAITED_RUN_MIN
+    cdef bint is_queueing = client.is_queueing
+    while client.item_max is None and read_request(at, core.end, &request):
+        command = core.placer.commands.find(&request)
+        if at == start:
+            declined = command
+        at = request.end
+        if command is not None and command.form in (MULTI, EXEC):
+            is_queueing = command.form == MULTI
+        if is_queueing or command is None or command is declined or command.form != REGULAR:
+            run, run_start = 0, at
+            continue
+        run += 1
+        if run == least:
+            return run_start - start
+    return PY_SSIZE_T_MAX
 
 
 cdef inline bint _is_ping(Client client, Command asked, Request* request) noexcept:

@@ -8,7 +8,7 @@ from trio_dynomite.native.clients import ReplicaSet
 from trio_dynomite.native.keyspace import Keyspace
 from trio_dynomite.native.ring import Ring
 from trio_dynomite.native.table import Commands
-from trio_dynomite.protocol.requests import Limits
+from trio_dynomite.server.requests import Limits
 
 class Placer:
     input_max: int

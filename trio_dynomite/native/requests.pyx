@@ -1,13 +1,14 @@
 """Parse the requests of clients without copying them.
 
 The core only parses the usual form of a request: a complete array of bulk strings, whose lengths have no
-superfluous characters. It also waits for the rest of such a request. `protocol/requests.py` handles everything
+superfluous characters. It also waits for the rest of such a request. `server/requests.py` handles everything
 else, including malformed requests.
 """
 
 from cpython.list cimport PyList_New, PyList_SET_ITEM
 from cpython.ref cimport Py_INCREF
 from libc.stdint cimport uint8_t, uint32_t
+from libc.string cimport memcmp
 
 from trio_dynomite.native.buffers cimport Buffer, Packed, pack_array, pack_bytes, read_array, read_bytes
 
@@ -53,6 +54,30 @@ cdef int read_request(const uint8_t* at, const uint8_t* end, Request* request) n
     request.count = <int>count
     request.end = at
     return 1
+
+
+def read_commands(bytes data not None, Py_ssize_t start, size_t most, size_t longest, list commands not None) -> int:
+    """Append the requests from `start` on, while they have the usual form, and at most `most` arguments of at most
+    `longest` bytes. Return where they end."""
+    cdef const uint8_t* first = data
+    cdef const uint8_t* end = first + len(data)
+    cdef const uint8_t* at
+    cdef size_t count = 0, size = 0
+    cdef list args
+    while 0 <= start < len(data):
+        at = _read_length(first + start, end, c"*", &count)
+        if at == NULL or not 0 < count <= most:
+            return start
+        args = []
+        for _ in range(count):
+            at = _read_length(at, end, c"$", &size)
+            if at == NULL or size > longest or <size_t>(end - at) < size + 2 or memcmp(at + size, b"\r\n", 2):
+                return start
+            args.append(at[:size])
+            at += size + 2
+        commands.append(args)
+        start = at - first
+    return start
 
 
 cdef size_t wanted_size(const uint8_t* start, const uint8_t* end, int most, size_t longest) noexcept nogil:

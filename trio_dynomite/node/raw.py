@@ -31,7 +31,6 @@ from trio_dynomite.native.watch import Watch
 from trio_dynomite.node import following
 from trio_dynomite.node.coordinator_factory import build_coordinator, gossip_settings, in_memory
 from trio_dynomite.node.services import SideJobs
-from trio_dynomite.protocol.requests import Limits
 from trio_dynomite.server import shortcuts
 from trio_dynomite.server.answers import proxy
 from trio_dynomite.server.answers.client import listing
@@ -42,6 +41,7 @@ from trio_dynomite.server.leaving import Leaving
 from trio_dynomite.server.lua import host_scripts, recall_libraries
 from trio_dynomite.server.native import NativeServer, native_server
 from trio_dynomite.server.report import report
+from trio_dynomite.server.requests import Limits
 from trio_dynomite.server.sentinel.port import SentinelPort
 from trio_dynomite.server.server import Server
 from trio_dynomite.server.session import Session

@@ -1,6 +1,6 @@
-"""Modes: bits that make a session's commands take the long path.
+"""Modes: bits for what must be checked or done around each command of a session.
 
-Most sessions have none, so the loop that runs commands tests one number. `ClientState.modes` has a client's,
+Most sessions have none, so `Session.run` tests one number. `ClientState.modes` has a client's,
 `Connections.modes` those of all clients of the node.
 """
 
@@ -27,7 +27,3 @@ MONITORED = 64
 """Node: a client uses MONITOR."""
 PAUSED = 128
 """Node: CLIENT PAUSE."""
-TIMED = 256
-"""Node: each command is timed on its own, not a whole pipeline."""
-LOOKING = 512
-"""Node: the same for a moment, after a slow pipeline. The native core times its own."""

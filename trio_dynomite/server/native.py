@@ -1,8 +1,8 @@
 """The native core's place in the server.
 
 All bytes of a client pass here before Python parses them, or they pass the loop around the core, which is a
-shortcut for the same. The core takes the requests that it can run, and Python goes on behind them. Only one
-of the two has requests of a client at a time, so replies leave in order.
+shortcut for the same. The core takes the requests that it can run, and declines the others for Python. Only
+one of the two has requests of a client at a time, so replies leave in order.
 
 After a read of 4 KB or more, Python reads on only when it has answered, and gives an incomplete request back.
 So a client that never pauses returns to the core.
@@ -43,11 +43,11 @@ from trio_dynomite.native.steps import Step, filled, told
 from trio_dynomite.native.table import Commands
 from trio_dynomite.native.tallies import Tallies
 from trio_dynomite.native.watch import Watch
-from trio_dynomite.protocol.requests import ARGUMENT_BYTES
 from trio_dynomite.server.connection.connection import STREAM_BYTES, TURN_BYTES, Connection, Runner
 from trio_dynomite.server.core_commands import core_commands, is_on_keys
 from trio_dynomite.server.lua import for_nodes, why_not_call
-from trio_dynomite.server.modes import MONITORED, TIMED
+from trio_dynomite.server.modes import MONITORED
+from trio_dynomite.server.requests import ARGUMENT_BYTES
 from trio_dynomite.server.waiting_pops import Pop
 from trio_dynomite.storage.in_core import InCore
 from trio_dynomite.storage.reads import NOT_READ
@@ -63,6 +63,8 @@ if TYPE_CHECKING:
     from trio_dynomite.topology.ring import Ring
 
 _NEVER_S = 1e9
+_PIPELINE_S = 0.001
+"""If commands count as slow below this, the core times each one, even those with a native function."""
 _LATE = 1 / 8
 """If records take longer than this part of the timeout, Python takes the requests: only there they can time
 out. That costs more, so a node that is merely busy must not get there."""
@@ -127,23 +129,25 @@ class NativeServer:
             connection.pipe.hold(True)
             return
         client.is_free = False
+        self._served[connection] = client
+        session = connection.session
         if len(data) >= STREAM_BYTES:  # such pieces rarely end with a request or a transaction
-            data = connection.finish_transaction(connection.session.take_start(len(data)) + data)
-            if not data:
+            data = session.take_start(len(data)) + data
+            if 0 < (end := session.end_of_transaction(data)) < len(data):
+                connection.take_over(client, data, end)
                 return
         # Python delays the requests of a client that does not read its replies.
-        if connection.session.is_plain and connection.pipe.unsent < TURN_BYTES and self._learn():
-            turn = self.server.coordinator.turn
-            connection.session.describe(client)
-            is_served = self.core.serve(client, data, turn.now_ms, turn.mono_s)
-            assert is_served, "the time of the turn needs no check"
-            client.hand_over()
-            data = client.take_rest() or b""
-        else:
+        if not (session.is_plain and connection.pipe.unsent < TURN_BYTES and self._learn()):
             data = client.take_start() + data
-        if data:
-            connection.take_over(client, data)
-        self._served[connection] = client
+            connection.take_over(client, data, len(data))
+            return
+        turn = self.server.coordinator.turn
+        session.describe(client)
+        is_served = self.core.serve(client, data, turn.now_ms, turn.mono_s)
+        assert is_served, "the time of the turn needs no check"
+        client.hand_over()
+        if rest := client.take_rest():
+            connection.take_over(client, rest, client.declined or len(rest))
 
     def fail(self, session: Runner, error: Exception) -> None:
         """Report an exception from a client's request, and close its connection."""
@@ -169,9 +173,8 @@ class NativeServer:
         self._served[connection] = client
         if client.is_held:
             connection.pipe.hold(False)
-        if client.is_declined:
-            # Python takes all of it: the core would wait for other nodes before each such request.
-            connection.take_over(client, data)
+        if client.declined:
+            connection.take_over(client, data, client.declined)
         elif data:
             self.received(connection, client, data)
 
@@ -228,8 +231,9 @@ class NativeServer:
         core.show = self._show if modes & MONITORED else None
         core.pauses_writes, core.placer.input_max = pause.is_on, self.server.limits.unfinished
         core.is_congested = self.server.coordinator.store.is_congested
-        core.tallies.times_each = bool(modes & TIMED)
-        core.tallies.slow_ns = int(min(self.server.statistics.tallies.slow_s, _NEVER_S) * 1e9)
+        slow_s = self.server.statistics.tallies.slow_s
+        core.tallies.times_each = slow_s < _PIPELINE_S
+        core.tallies.slow_ns = int(min(slow_s, _NEVER_S) * 1e9)
         self._is_troubled = self.declines_all or self._has_trouble()
         coordinator = self.server.coordinator
         withholds = bool(coordinator.roster.types.refusal) or coordinator.store.encodes_anew

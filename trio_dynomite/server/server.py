@@ -19,7 +19,6 @@ from trio_dynomite.model import Level
 from trio_dynomite.protocol.calls import AskPubSub, KeyEvents, Publish
 from trio_dynomite.protocol.foreign import ForeignProtocolError
 from trio_dynomite.protocol.pipe import Pipe
-from trio_dynomite.protocol.requests import Limits
 from trio_dynomite.search.indexes import Indexes
 from trio_dynomite.server import key_uses, libraries
 from trio_dynomite.server.answers.info.census import Census
@@ -37,13 +36,14 @@ from trio_dynomite.server.messages.missable import may_miss, possible_sources
 from trio_dynomite.server.messages.node_sender import NodeSender
 from trio_dynomite.server.messages.proxy_sender import ProxySender
 from trio_dynomite.server.messages.pubsub import PubSub
-from trio_dynomite.server.modes import LOOKING, MONITORED, TIMED
+from trio_dynomite.server.modes import MONITORED
 from trio_dynomite.server.monitor import Monitors
 from trio_dynomite.server.notifications import Notifications
 from trio_dynomite.server.pause import Pause
 from trio_dynomite.server.report.proxies import ProxyTroubles
 from trio_dynomite.server.report.troubles import Troubles
 from trio_dynomite.server.report.work import Work
+from trio_dynomite.server.requests import Limits
 from trio_dynomite.server.sentinel.choice import Sentinel
 from trio_dynomite.server.shared_users import SharedUsers
 from trio_dynomite.server.shares import Shares
@@ -53,12 +53,6 @@ from trio_dynomite.server.tracking import TrackingTable
 from trio_dynomite.storage.saving import Saver
 from trio_dynomite.topology.partitioner import SLOTS
 
-_PIPELINE_S = 0.001
-"""A command that may not take even so long is looked at by itself: a pipeline of quick ones easily does."""
-_LOOK_S = 1.0
-"""Seconds for which each command is timed after a slow pipeline."""
-_REST_S = 9.0
-"""Seconds until the next time: timing costs, and pipelines are also slow when the machine is busy."""
 _FOREIGN_LOG_S = 60.0
 
 
@@ -127,16 +121,13 @@ class Server:
     keepalive_s: int = field(init=False)
     """After how much silence the system asks whether a client is there; of those that connect from now on."""
     monitors: Monitors = field(init=False)
-    _rests_until_s: float = 0.0
     notifications: Notifications = field(init=False)
     _ids: ClientIds = field(init=False)
     _alarms: list[tuple[float, int, Callable[[], None]]] = field(factory=list)
     _alarms_set: int = 0
 
     def __attrs_post_init__(self) -> None:
-        self.statistics = Statistics(
-            self.coordinator.turn, self._was_slow_together, resident_bytes(), self.coordinator.counters
-        )
+        self.statistics = Statistics(self.coordinator.turn, resident_bytes(), self.coordinator.counters)
         self.connections = Connections(
             self.coordinator, self.statistics, Users(), self.settings.limits.client_output
         )
@@ -177,7 +168,7 @@ class Server:
         tallies = self.statistics.tallies
         self.coordinator.executor.on_failed = lambda spec, text: tallies.failed(shown_as(spec.name), text)
         self.coordinator.acknowledgements.on_primary_failed = self._mark_writes_unresolved
-        self.set_slow()
+        self.statistics.set_slow()
 
     @property
     def users(self) -> Users:
@@ -249,28 +240,6 @@ class Server:
         self.catch_up()
         for connection in self.connections.of_redis.values():
             connection.state.unconfirmed.primary_failed(connection.state.commands)
-
-    def set_slow(
-        self,
-        threshold_usec: int | None = None,
-        max_entries: int | None = None,
-        threshold_ms: int | None = None,
-    ) -> None:
-        """As `Statistics.set_slow`. Below a millisecond, each command is timed from now on."""
-        self.statistics.set_slow(threshold_usec, max_entries, threshold_ms)
-        is_timed = self.statistics.tallies.slow_s < _PIPELINE_S
-        self.connections.modes = (
-            self.connections.modes | TIMED if is_timed else self.connections.modes & ~TIMED
-        )
-
-    def _was_slow_together(self) -> None:
-        if not self.connections.modes & LOOKING and self.coordinator.turn.mono_s >= self._rests_until_s:
-            self.connections.modes |= LOOKING
-            self._rests_until_s = self.coordinator.turn.mono_s + _LOOK_S + _REST_S
-            self.after(_LOOK_S, self._stop_looking)
-
-    def _stop_looking(self) -> None:
-        self.connections.modes &= ~LOOKING
 
     def open_session(self, pipe: Pipe, address: str, local_address: str) -> Connection:
         """Start the session of a new client of Redis, and return its connection."""

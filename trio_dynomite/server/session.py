@@ -4,7 +4,6 @@ Most replies are there at once and leave together. The others take a place in th
 """
 
 import re
-from collections import Counter
 from collections.abc import Callable, Mapping
 from functools import partial
 from itertools import takewhile
@@ -16,10 +15,9 @@ from attrs import define, field
 from trio_dynomite.access import gate
 from trio_dynomite.access.user import Readable
 from trio_dynomite.commands.spec import CommandSpec, Gather, Lists, Routing
-from trio_dynomite.commands.table import QUICK, find, lookup
+from trio_dynomite.commands.table import find, lookup
 from trio_dynomite.coordinator.all_keys import keyspace_commands
 from trio_dynomite.coordinator.forwarding.parts import keys_here
-from trio_dynomite.coordinator.forwarding.pipeline import divide
 from trio_dynomite.coordinator.requests.internal_commands import uses_of
 from trio_dynomite.coordinator.requests.pipelines import Hindrance, Request, of_many_jobs, run_as_one
 from trio_dynomite.data.databases import MARK, name_of, prefix_of
@@ -30,7 +28,6 @@ from trio_dynomite.protocol import replies
 from trio_dynomite.protocol.calls import AskUse
 from trio_dynomite.protocol.foreign import ForeignProtocolError
 from trio_dynomite.protocol.replies import is_failure
-from trio_dynomite.protocol.requests import Limits, RequestReader
 from trio_dynomite.server import (
     current_functions,
     failures,
@@ -44,6 +41,7 @@ from trio_dynomite.server.connection.connection import TURN_BYTES, Connection, P
 from trio_dynomite.server.deferred import intercept, reply_of
 from trio_dynomite.server.lua import for_nodes
 from trio_dynomite.server.modes import GATED, MONITORED, MULTI, PAUSED, QUIET, SUBSCRIBED, TRACKING
+from trio_dynomite.server.requests import Limits, RequestReader
 
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.requests.router import Router
@@ -85,15 +83,15 @@ class Session:
     def __attrs_post_init__(self) -> None:
         self.state, self.reader = self.connection.state, RequestReader(self.server.limits)
 
-    def send_failures(self, data: bytes, rest: list[list[bytes]] | None = None) -> None:
-        """As in `Runner`, by the rules of `failures.py`. For immediate replies, `rest` is what runs next."""
+    def send_failures(self, data: bytes, *, is_immediate: bool = False) -> None:
+        """As in `Runner`, by the rules of `failures.py`. `is_immediate`: the replies had no places."""
         if self.state.replication or libraries.is_ours(self.state.library):
             self.connection.pipe.write(data)
             return
         would_repeat = data.startswith(failures.REFUSED) and libraries.repeats_pipelines(
             self.state.library, self.connection.resp
         )
-        if would_repeat and self._may_write_behind(data, rest):
+        if would_repeat and self._may_write_behind(data, is_immediate=is_immediate):
             data = failures.as_timeout(data)
             self.server.statistics.tallies.reworded("NOREPLICAS", "TIMEOUT")
         may_close = self.server.settings.consistency.close_on_unknown and failures.UNKNOWN in data
@@ -102,11 +100,11 @@ class Session:
         if len(known) < len(data):
             self.connection.hang_up()
 
-    def _may_write_behind(self, data: bytes, rest: list[list[bytes]] | None) -> bool:
+    def _may_write_behind(self, data: bytes, *, is_immediate: bool) -> bool:
         """Whether a request behind the first one that `data` answers may have written, or may still write."""
         connection = self.connection
         can_write = connection.write_level is Level.DC_ONE or not self.server.majority.is_lost
-        if rest is not None and not can_write:
+        if is_immediate and not can_write:
             return False
         begun = [
             data,
@@ -120,7 +118,7 @@ class Session:
             or self.reader.is_within
             or (connection.input is not None and connection.input.marked > 0)
         )
-        specs = filter(None, map(find, [*(rest or ()), *connection.backlog]))
+        specs = filter(None, map(find, connection.backlog))
         return can_write and (has_bytes or any(spec.write for spec in specs))
 
     def describe(self, client: Client) -> None:
@@ -213,26 +211,15 @@ class Session:
 
     def end_of_transaction(self, data: bytes) -> int:
         """As in `Runner`."""
-        found = (
-            None
-            if self.state.transaction is None or self.connection.skipping
-            else _find_end_of_transaction(data)
-        )
+        if self.state.transaction is None or self.connection.skipping or self.connection.backlog.is_put_off:
+            return 0
+        found = _find_end_of_transaction(data)
         return 0 if found is None else found.end()
 
     @property
     def is_late(self) -> bool:
         """Whether the deadline that the client has set for its writes has passed."""
         return self.connection.lanes.until_ms <= self.server.coordinator.turn.steady_ms
-
-    @property
-    def _is_special(self) -> bool:
-        """Whether each of its commands takes the long way."""
-        server = self.server
-        if self.state.modes or server.connections.modes:
-            return True
-        is_late = self.connection.lanes.until_ms <= server.coordinator.turn.steady_ms  # a call costs more
-        return is_late or server.homes.concern(self.connection)
 
     def _run_all(self, commands: list[list[bytes]], size: int) -> None:
         self.state.last_active_s = self.server.coordinator.turn.mono_s
@@ -255,21 +242,34 @@ class Session:
 
     def run_ready(self, commands: list[list[bytes]]) -> None:
         """As in `Runner`."""
+        connection, executor = self.connection, self.server.coordinator.executor
         self.state.last_active_s = self.server.coordinator.turn.mono_s  # they may have been delayed
-        goes_together = len(commands) > 1
-        if (
-            goes_together
-            and (self.hindrance or self.server.homes.concern(self.connection))
-            and run_as_one(self, self.connection, commands)
-        ):
+        would_wait = len(commands) > 1 and (self.hindrance or self.server.homes.concern(connection))
+        if would_wait and run_as_one(self, connection, commands):
             return
-        executor = self.server.coordinator.executor
-        before = executor.made
-        while commands and (commands := self._run_each(commands, goes_together, before + TURN_BYTES)):
-            rest = commands[self._run_together(commands, before + TURN_BYTES) :]
-            # What may not go together now goes one by one.
-            goes_together, commands = len(rest) < len(commands), rest
-        self.connection.count_run(executor.made - before)
+        out: list[bytes] = []
+        size, before = 0, executor.made
+        for number, args in enumerate(commands):
+            if (waits_for := self._must_wait_for(args)) is not None:
+                connection.put_off(len(commands) - number, waits_for)
+                break
+            reply = self.run(args) if self.state.transaction is None else self._run_within(args, out)
+            if reply is not None:
+                if connection.queue:
+                    connection.queue.append(Place(connection, reply))
+                else:
+                    out.append(reply)
+                if len(reply) > _SHORT:
+                    self._note_long_reply(reply)
+                    size += len(reply)
+            has_made_much = size > TURN_BYTES or executor.made - before > TURN_BYTES
+            if has_made_much or (reply is None and connection.must_stop):
+                connection.put_off(len(commands) - number - 1)
+                break
+            if connection.is_closing:
+                break
+        self._send_replies(out)
+        connection.count_run(executor.made - before)
 
     def for_transaction(self, commands: list[list[bytes]]) -> list[Request]:
         """As in `pipelines.Client`."""
@@ -301,72 +301,12 @@ class Session:
         self.state.last_command = requests[-1][0].name
         return intercept(self.connection, partial(transaction.run, self, requests, []), then)
 
-    def _run_each(self, commands: list[list[bytes]], goes_together: bool, made_max: int) -> list[list[bytes]]:
-        """Run commands until `Executor.made` exceeds `made_max`. Return those that should go together."""
-        server, connection, state = self.server, self.connection, self.state
-        out: list[bytes] = []
-        queue, joints, unanswered = connection.queue, connection.lanes.joints, connection.unanswered
-        coordinator, timed_s, started = server.coordinator, server.statistics.tallies.timed_s, perf_counter()
-        spec_of, locate, submit_to = QUICK.get, coordinator.table.locate, coordinator.router.submit_to
-        is_special, least = self._is_special, b"" if state.database else MARK  # lower keys keep their name
-        counts: dict[str, int] = {}
-        last: CommandSpec | None = None
-        since, size_out, number, executor = 0, 0, 0, coordinator.executor
-        rest: list[list[bytes]] = []
-        for number, args in enumerate(commands):
-            spec = spec_of(args[0])
-            if (
-                spec is not None
-                and ((size := len(args)) == spec.fixed_arity or size >= spec.least_arity)
-                and not (is_special or (spec.write and connection.pending_reads))
-                and not (queue and (joints or (spec.announces and unanswered.kinds & ~spec.announces)))
-            ):
-                if args[spec.first] >= least:
-                    args = connection.with_name(spec, args)
-                replica_set = locate(args[spec.first])
-                if goes_together and spec.write and replica_set.is_away:
-                    rest = commands[number:]
-                    break
-                if spec is not last:
-                    if last is not None:
-                        counts[last.name] = counts.get(last.name, 0) + number - since
-                    last, since = spec, number
-                reply = submit_to(replica_set, spec, args, connection)
-            else:
-                if last is not None:
-                    counts[last.name] = counts.get(last.name, 0) + number - since
-                    last = None
-                if (waits_for := self._must_wait_for(args)) is not None:
-                    connection.put_off(len(commands) - number, waits_for)
-                    break
-                reply = self.run(args) if state.transaction is None else self._run_within(args, out)
-                is_special, least = state.modes > 0 or self._is_special, b"" if state.database else MARK
-            if reply is None:
-                if last is not None and last.write:
-                    unanswered.add(last.write_kind, replica_set)
-                    self._follow_write(last.write_kind, None)
-            elif queue:
-                queue.append(Place(connection, reply))
-            else:
-                out.append(reply)
-            if reply is not None and len(reply) > _SHORT:
-                self._note_long_reply(reply, last)
-                size_out += len(reply)
-            if size_out > TURN_BYTES or executor.made > made_max or (reply is None and connection.must_stop):
-                connection.put_off(len(commands) - number - 1)
-                break
-            if connection.is_closing:
-                break
-        self._count_run(counts, last, number - since + (not rest), started, timed_s, commands[number])
-        self._send_replies(out, rest)
-        return [] if connection.is_closing else rest
-
     def _run_within(self, args: list[bytes], out: list[bytes]) -> bytes | None:
         """Run a command after MULTI. `out` has the replies before it that are not sent yet."""
         connection = self.connection
         queued = self.state.transaction
         if queued is not None and queued.is_long() and args[0].lower() == b"exec":
-            self._send_replies(out, [])
+            self._send_replies(out)
             out.clear()
             if connection.spend_reserve(len(queued.requests)) and not (
                 connection.queue or self.state.modes & QUIET
@@ -374,8 +314,8 @@ class Session:
                 connection.stretch()
         return self.run(args)
 
-    def _note_long_reply(self, reply: bytes, quick: CommandSpec | None) -> None:
-        """Count an immediate reply, and look for an error of the cluster. `quick`: its command, if quick."""
+    def _note_long_reply(self, reply: bytes) -> None:
+        """Count an immediate reply, and look for an error of the cluster."""
         connection = self.connection
         if connection.queue:
             connection.postponed.hold(connection.queue[-1], len(reply))
@@ -388,11 +328,9 @@ class Session:
             connection.queue[-1].failure = reply
         else:
             self._has_failure = True
-        if quick is not None and quick.write:
-            connection.write_failed(quick.write_kind, reply)
 
-    def _send_replies(self, out: list[bytes], rest: list[list[bytes]]) -> None:
-        """Send the replies that were there immediately. `rest` runs next."""
+    def _send_replies(self, out: list[bytes]) -> None:
+        """Send the replies that were there immediately."""
         connection = self.connection
         if out:
             if self.state.transaction is not None:
@@ -401,49 +339,11 @@ class Session:
             data = out[0] if len(out) == 1 else b"".join(out)
             if self._has_failure:
                 self._has_failure = False
-                self.send_failures(data, rest)
+                self.send_failures(data, is_immediate=True)
             else:
                 connection.pipe.write(data)
         if connection.is_closing:
             connection.end()
-
-    def _count_run(
-        self,
-        counts: dict[str, int],
-        last: CommandSpec | None,
-        of_last: int,
-        started: float,
-        timed_s: float,
-        args: list[bytes],
-    ) -> None:
-        """Count the quick commands that ran; `of_last` of them are the last in a row, which are not
-        counted yet."""
-        tallies, seconds = self.server.statistics.tallies, perf_counter() - started
-        if last is not None and of_last:
-            self.state.last_command = last.name
-            if not counts and of_last == 1:
-                tallies.single_s[last.name].append(seconds)
-                if seconds >= tallies.slow_s:
-                    tallies.on_slow(self.state, last.name, args, seconds)
-                return
-            counts[last.name] = counts.get(last.name, 0) + of_last
-        if counts:
-            tallies.ran_together(counts, seconds - tallies.timed_s + timed_s)
-
-    def _run_together(self, commands: list[list[bytes]], made_max: int) -> int:
-        """Run or send the first few commands in groups; how many."""
-        connection = self.connection
-        started = perf_counter()
-        specs = divide(self.server.coordinator.forwarder, connection, commands, made_max)
-        if specs:
-            self.state.last_command = specs[-1].name
-            counts = Counter([spec.name for spec in specs])
-            connection.queue[-1].requests, connection.queue[-1].specs = len(specs), specs
-            self.server.statistics.tallies.ran_together(counts, perf_counter() - started)
-        if specs and (self.server.coordinator.executor.made > made_max or connection.must_pause):
-            connection.put_off(len(commands) - len(specs))
-            return len(commands)
-        return len(specs)
 
     def run(self, args: list[bytes]) -> bytes | None:
         """Run any command; its reply, or None when a place in the queue was taken for it."""

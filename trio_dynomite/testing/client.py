@@ -5,7 +5,6 @@ from collections.abc import Callable
 from attrs import define, field
 
 from trio_dynomite.cluster.replication.batch import Batch
-from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.coordinator.requests.announcements import Unanswered
 from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
@@ -34,10 +33,6 @@ class Client:
 
     def note(self, reading: ReplicaSet | None, change: int) -> None:
         """Do nothing: a single request waits for no other."""
-
-    def with_name(self, spec: CommandSpec, args: list[bytes]) -> list[bytes]:
-        """The arguments unchanged, since this client uses only database 0."""
-        return args
 
     def wait(self, reading: ReplicaSet | None = None) -> Client:
         """The receiver of the reply."""

@@ -210,8 +210,6 @@ class SimNode:
         self.coordinator.read_mono_s = lambda: self._now()[1]
         self.front.scripts.clock = count(step=_SCRIPT_LOOK_S).__next__
         self.front.scripts.quick_clock = lambda: 0.0  # commands take no time here
-        # The speed of this machine must change no story.
-        self.front.statistics.tallies.on_slow_pipeline = lambda: None
         self.connections, self._invariants = {}, Invariants(self.coordinator, IndexChecks(self.front.indexes))
         alarm = SimAlarm(simulation.timeline, self.run_turn())
         raw.ticker.set_alarm = lambda when_s: alarm.set(

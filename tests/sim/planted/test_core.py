@@ -10,8 +10,8 @@ from trio_dynomite.coordinator.coordinator import Coordinator
 from trio_dynomite.coordinator.replication.sending import Sender
 from trio_dynomite.data.stamp import horizon_at
 from trio_dynomite.node import raw
-from trio_dynomite.protocol.requests import Limits, RequestReader
 from trio_dynomite.server.native import NativeServer, native_server
+from trio_dynomite.server.requests import Limits, RequestReader
 
 
 def around_serve(patch: pytest.MonkeyPatch, faulty: Callable[..., bool]) -> None:

@@ -6,7 +6,7 @@ from itertools import pairwise
 from hypothesis import strategies as st
 
 from trio_dynomite.errors import ProtocolError
-from trio_dynomite.protocol.requests import Limits, RequestReader
+from trio_dynomite.server.requests import Limits, RequestReader
 
 Outcome = tuple[list[list[bytes]], str | None]
 """The commands that were understood, and the mistake that ended it."""

@@ -6,7 +6,7 @@ from hypothesis import strategies as st
 
 from tests.unit.protocol.reading import cut, outcome, packed
 from trio_dynomite.errors import ProtocolError
-from trio_dynomite.protocol.requests import Limits, RequestReader
+from trio_dynomite.server.requests import Limits, RequestReader
 
 MIXED = (
     packed(b"SET", b"key", b"a value\r\nof *3\r\n$1 lines")
@@ -115,13 +115,13 @@ def test_memory_grows_with_received_not_announced_bytes() -> None:
 def test_long_argument_in_many_pieces_is_not_parsed_again_for_each(monkeypatch: pytest.MonkeyPatch) -> None:
     """20 MB in pieces of 64 KB: looked at as it begins and as it ends, not with every piece."""
     looks: list[int] = []
-    read = RequestReader._careful
+    read = RequestReader._read
 
-    def counted(self: RequestReader, data: bytes, *more: object) -> list[list[bytes]]:
+    def counted(self: RequestReader, data: bytes) -> list[list[bytes]]:
         looks.append(len(data))
-        return read(self, data, *more)  # type: ignore[arg-type]
+        return read(self, data)
 
-    monkeypatch.setattr(RequestReader, "_careful", counted)
+    monkeypatch.setattr(RequestReader, "_read", counted)
     value = b"x" * 20_000_000
     data = packed(b"SET", b"key", value)
 

@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 
 from tests.unit.protocol.reading import alphabet, cut, outcome, packed
 from trio_dynomite.errors import ProtocolError
-from trio_dynomite.protocol.requests import Limits, RequestReader
+from trio_dynomite.server.requests import Limits, RequestReader
 
 
 def test_every_line_and_value_must_end_with_crlf() -> None:
@@ -103,7 +103,7 @@ def _cpu_s(count: int) -> float:
     "before", [b"", packed(b"PING"), packed(b"SET", b"k", b"x" * 9000), packed(b"SET", b"k", b"*" * 9000)]
 )
 def test_huge_multibulk_length_is_refused_without_allocating_for_it(before: bytes) -> None:
-    """hiredis would make a list of a thousand million: seconds, and gigabytes of addresses."""
+    """A list of a thousand million would take seconds, and gigabytes of addresses."""
     started_s = time.process_time()
     reader = RequestReader(Limits())
     with pytest.raises(ProtocolError, match="invalid multibulk length"):

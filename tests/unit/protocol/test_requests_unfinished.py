@@ -4,7 +4,7 @@ import pytest
 
 from tests.unit.protocol.reading import outcome, packed
 from trio_dynomite.errors import ProtocolError, TooMuchInputError
-from trio_dynomite.protocol.requests import ARGUMENT_BYTES, Limits, RequestReader
+from trio_dynomite.server.requests import ARGUMENT_BYTES, Limits, RequestReader
 
 LIMIT = 200_000
 

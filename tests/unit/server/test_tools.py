@@ -8,7 +8,6 @@ import pytest
 
 from tests.unit.server.answers_subject import Client, Subject, facts, heard, pass_time, resp3
 from trio_dynomite.server.answers.latency import draw
-from trio_dynomite.server.modes import LOOKING
 from trio_dynomite.server.statistics.latency import Event
 from trio_dynomite.server.statistics.slowlog import SlowLog, cut
 
@@ -67,12 +66,6 @@ class TestSlowLog:
         )
         assert client("CONFIG", "GET", "slowlog-log-slower-than")[1] == b"0"
 
-    def test_a_slow_pipeline_turns_on_timing_of_each_command_for_a_while(self, subject: Subject) -> None:
-        server = subject.server
-        server.statistics.tallies.ran_together({"get": 100}, 0.05)
-        assert server.connections.modes & LOOKING
-        pass_time(subject, 11)
-        assert not server.connections.modes & LOOKING
 
     @pytest.mark.parametrize("count", ["x", "-2"])
     def test_slowlog_get_refuses_invalid_counts(self, client: Client, count: str) -> None:

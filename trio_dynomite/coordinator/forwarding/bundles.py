@@ -203,7 +203,7 @@ class Ran(Struct, eq=False):
 
     def done(self, reply: bytes) -> None:
         """Deliver the replies: the level is reached, or `reply` is the error."""
-        replies, self.replies = self.replies, ()  # the deadline of a comparison keeps this object for a while
+        replies = self.replies
         if reply:
             both = zip(self.requests, replies, strict=False)
             replies = [reply if spec_of(args).write else earlier for args, earlier in both]

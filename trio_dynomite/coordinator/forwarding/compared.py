@@ -106,7 +106,6 @@ class Compared(Struct, eq=False):
     def _end(self) -> None:
         self.forwarder.load.end(self.size, len(self.requests))
         self.forwarder.deadlines.forget(self)
-        del self.bundle, self.requests, self.replies  # its deadline may keep this object for a while
 
     def repeat_all(self) -> None:
         """Run each read with its own comparison."""

@@ -35,7 +35,6 @@ from trio_dynomite.coordinator.requests.internal_commands import for_primary, ma
 from trio_dynomite.coordinator.requests.lanes import NO_LANES, Lane, Lanes
 from trio_dynomite.coordinator.requests.postponed import UNWANTED, Postponed
 from trio_dynomite.coordinator.requests.request import (
-    NOBODY,
     Inner,
     Request,
     options_of,
@@ -84,7 +83,7 @@ class Forward(Request):
     _late_s: float = field(default=0.0, init=False)
     """Its first deadline, once that has passed."""
     _is_renewed: bool = field(default=False, init=False)
-    """Whether it has got another deadline. It still hears of the earlier ones."""
+    """Whether it has got another deadline."""
 
     def end(self) -> None:
         """Stop waiting, and let the next request go."""
@@ -299,7 +298,7 @@ class Forward(Request):
     def start_again(self, *, is_wanted: bool) -> None:
         """Submit a postponed read as a new request, which has its own deadline."""
         assert self.lane is not None
-        waiter, self.waiter = self.waiter, NOBODY  # its first deadline keeps this object for a while
+        waiter = self.waiter
         again = Request(self.spec, self.args, *options_of(self), self.lane.client, waiter, order=self.order)
         reply = self._submit_for(again) if is_wanted else UNWANTED
         if reply is not None:
@@ -335,8 +334,6 @@ class Forward(Request):
 
     def expire(self) -> None:
         """Answer with an error: the deadline has passed."""
-        if self._is_renewed and self.forwarder.turn.mono_s + _ROUNDING_S < self.deadline_s:
-            return
         if self._group is not None:
             self._group.expire()
         elif self.is_waiting and self.lane is not None and self.order > self.lane.released:
@@ -518,7 +515,9 @@ class Forwarder:
         if caller.lanes is not None:
             lanes = Lanes() if caller.lanes is NO_LANES else caller.lanes
             lanes.count += 1
-            request.lane, request.order = lanes.of(replica_set), lanes.count
+            # A request on its own needs no entry in its lanes, which would be a reference cycle.
+            request.lane = Lane(replica_set, lanes) if caller.lanes is NO_LANES else lanes.of(replica_set)
+            request.order = lanes.count
             if isinstance(caller, Request) and caller.order:
                 request.order = caller.order  # a part of one that was given before others
         return request

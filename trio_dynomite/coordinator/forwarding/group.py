@@ -187,11 +187,10 @@ class Group(Struct, eq=False):
         if self.is_over:
             return
         sender, tell = self.sender, self.on_failure if isinstance(outcome, Failure) else self.on_replies
-        self.is_over, self.requests = True, ()
-        del self.on_replies, self.on_failure  # its deadline may keep this object for a while
+        self.is_over = True
+        sender.deadlines.forget(self)
         if self.count:
             sender.load.end(self.size, self.count)
-            sender.deadlines.forget(self)
             sender.answerable.pop(self.request_id, None)
         tell(outcome)
 
@@ -249,9 +248,9 @@ class GroupSender:
         options: RequestOptions,
         requests: Any,
         until_ms: float,
-        place: LanePlace = NO_LANE,
+        place: LanePlace,
         *,
-        writes: bool = True,
+        writes: bool,
     ) -> float:
         """Send requests, and return their deadline.
 

@@ -7,7 +7,7 @@ from attrs import define, field
 
 from trio_dynomite.cluster.replication.batch import Batch, nothing_done
 from trio_dynomite.commands.spec import CommandSpec
-from trio_dynomite.commands.table import QUICK, find, lookup
+from trio_dynomite.commands.table import find, lookup
 from trio_dynomite.coordinator.requests.internal_commands import INTERNAL
 from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.coordinator.requests.request import Inner, Request
@@ -27,7 +27,7 @@ Replies = Sequence[bytes]
 
 def spec_of(args: list[bytes]) -> CommandSpec:
     """Return the spec of a request in a group."""
-    spec = QUICK.get(args[0]) or INTERNAL.get(args[0]) or find(args)
+    spec = INTERNAL.get(args[0]) or find(args)
     assert spec is not None
     return spec
 

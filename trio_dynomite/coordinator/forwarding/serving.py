@@ -17,7 +17,7 @@ from trio_dynomite.cluster.links.packed import size_of
 from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.cluster.replication.batch import overloaded
 from trio_dynomite.commands.refusals import quoted
-from trio_dynomite.commands.table import QUICK, find
+from trio_dynomite.commands.table import find
 from trio_dynomite.coordinator.forwarding.bundles import Bundles, Ran
 from trio_dynomite.coordinator.forwarding.parts import (
     Here,
@@ -311,7 +311,7 @@ class Serving:
 
     def _lanes_for(self, answer: Served, args: list[bytes]) -> Lanes | None:
         """Return the lanes of a group's next request. If it must wait here, so must the later ones."""
-        router, spec = self.router, QUICK.get(args[0]) or INTERNAL.get(args[0]) or find(args)
+        router, spec = self.router, INTERNAL.get(args[0]) or find(args)
         if answer.lanes is None and spec is not None:
             keys = spec.keys(args) if router.keyspace.store.watched.locked else []
             may_wait = bool(keys) and (spec.more_keys is not None or not router.are_free(keys))

@@ -8,7 +8,6 @@ A node that is busy with long work says so (`cluster/liveness/busy.py`). A reque
 its primary, a replica or the holder of a lock. So it has the request timeout after the last of them.
 """
 
-from collections import deque
 from heapq import heappop, heappush
 from math import exp, inf
 from typing import ClassVar, Protocol
@@ -30,7 +29,7 @@ class Operation(Protocol):
     """Something under way that has a deadline."""
 
     def expire(self) -> None:
-        """End the operation at its deadline; ignored if it has ended already."""
+        """End the operation at its deadline."""
 
 
 class Busy(Protocol):
@@ -91,11 +90,13 @@ class Deadlines:
     lateness: Lateness = field(factory=Lateness)
     _new: dict[Operation, float] = field(factory=dict)
     """Operations with the request timeout that have begun since the last tick. Most end before the next."""
-    _usual: deque[tuple[float, Operation]] = field(factory=deque)
-    """The earlier ones, in order."""
-    _dated: list[tuple[float, int, Operation]] = field(factory=list)
-    """Operations with other deadlines: a heap."""
+    _heap: list[tuple[float, int]] = field(factory=list)
+    """The deadlines of all others, each with a number. Those of forgotten operations stay until they pass."""
+    _operations: dict[int, Operation] = field(factory=dict)
+    _numbers: dict[Operation, int] = field(factory=dict)
     _count: int = 0
+    _last_s: float = 0.0
+    """The latest deadline by the request timeout. Such operations end in their order, even if it shrinks."""
 
     @property
     def patience_s(self) -> float:
@@ -103,18 +104,29 @@ class Deadlines:
         return self.request_timeout_s * self.lateness.patience
 
     def watch(self, operation: Operation, now_s: float, deadline_s: float = 0.0) -> float:
-        """Call `operation.expire` at `deadline_s`; 0: after the request timeout. Return the deadline."""
+        """Call `operation.expire` at `deadline_s`; 0: after the request timeout. Return the deadline.
+
+        It replaces an earlier deadline of that operation."""
+        self.forget(operation)
         if deadline_s:
-            self._count += 1
-            heappush(self._dated, (deadline_s - self.lateness.total_s, self._count, operation))
+            self._push(operation, deadline_s - self.lateness.total_s)
             return deadline_s
         deadline_s = now_s + self.patience_s
         self._new[operation] = deadline_s - self.lateness.total_s
         return deadline_s
 
+    def _push(self, operation: Operation, until_s: float) -> None:
+        self._count += 1
+        self._operations[self._count] = operation
+        self._numbers[operation] = self._count
+        heappush(self._heap, (until_s, self._count))
+
     def forget(self, operation: Operation) -> None:
-        """Let go of an operation that has ended, if that is cheap. Otherwise, it still gets its `expire`."""
-        self._new.pop(operation, None)
+        """Let go of an operation, and so of its requests and replies."""
+        if operation in self._new:
+            del self._new[operation]
+        elif operation in self._numbers:
+            del self._operations[self._numbers.pop(operation)]
 
     def within(self, until_ms: float, turn: Turn, deadline_s: float = 0.0) -> float:
         """The argument for `watch` if a client's own deadline must hold, too."""
@@ -152,17 +164,18 @@ class Deadlines:
     def tick(self, now_s: float) -> None:
         """End the operations whose deadline has passed."""
         self.lateness.fade(now_s)
-        usual, dated, own_s = self._usual, self._dated, now_s - self.lateness.total_s
         for operation, until_s in self._new.items():
-            usual.append((max(until_s, usual[-1][0]) if usual else until_s, operation))
+            self._last_s = max(self._last_s, until_s)
+            self._push(operation, self._last_s)
         self._new.clear()
-        while usual and usual[0][0] <= own_s:
-            usual.popleft()[1].expire()
-        while dated and dated[0][0] <= own_s:
-            heappop(dated)[2].expire()
+        own_s = now_s - self.lateness.total_s
+        while self._heap and self._heap[0][0] <= own_s:
+            if (due := self._operations.get(heappop(self._heap)[1])) is not None:
+                self.forget(due)
+                due.expire()
 
     @property
     def due_s(self) -> float:
         """When the next deadline passes."""
-        first_s = min([one[0][0] for one in (self._usual, self._dated) if one], default=inf)
+        first_s = self._heap[0][0] if self._heap else inf
         return min(first_s, next(iter(self._new.values()), inf)) + self.lateness.total_s

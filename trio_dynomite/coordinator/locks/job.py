@@ -238,8 +238,6 @@ class Job(Request):
 
         After long work here, such as its own trial, its client's node waits longer."""
         deadlines, turn = self.post.deadlines, self.post.roster.turn
-        if not self.is_waiting or turn.mono_s < self.deadline_s:
-            return
         round_s = deadlines.request_timeout_s + self.post.roster.keyspace.scripts.time_max_s
         if turn.mono_s > self.since_s + _ROUNDS_MAX * round_s:
             self.done(_TOO_LONG)

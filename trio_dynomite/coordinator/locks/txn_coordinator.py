@@ -40,7 +40,7 @@ from trio_dynomite.coordinator.requests.internal_commands import (
     is_large,
     note_passed,
 )
-from trio_dynomite.coordinator.requests.request import NOBODY, over_limit
+from trio_dynomite.coordinator.requests.request import over_limit
 from trio_dynomite.coordinator.requests.request_id import RECORDS_BYTES, UNDONE
 from trio_dynomite.coordinator.requests.safe_levels import compare_keys
 from trio_dynomite.model import Level
@@ -409,8 +409,6 @@ class TxnCoordinator:
         done.append((job.wait(), job, run))
         self._stay_alive(job)
         job.advanced()
-        # Its deadline keeps this object for a while.
-        job.args, job.keys, job.groups, job.extents, job.waiter = [], {}, None, {}, NOBODY
         return True
 
     def _run_on_copies(

@@ -346,5 +346,5 @@ class DigestRead:
     def _end(self) -> None:
         self.is_over = True
         self.comparing.load.end(self.size)
-        self.reply = b""  # its deadline keeps this object for a while
+        self.comparing.deadlines.forget(self)
         self.comparing.replica.store.unpin(self.keys)

@@ -209,6 +209,5 @@ class DoubleRead:
         self._pass_on([reply] * len(self.reads) if is_error(reply) else self.split(reply))
 
     def _pass_on(self, replies: list[bytes]) -> None:
-        self._first, self._replies = None, []  # the deadlines of its reads keep this object for a while
         for then in self._readers:
             then(replies)

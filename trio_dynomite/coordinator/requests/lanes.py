@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 
 class Ordered(Protocol):
-    """A request, or a group of them, that may be under way in a lane."""
+    """A request that may be under way in a lane."""
 
     is_ordered: bool
     """Whether later requests must follow it or wait."""
@@ -179,10 +179,9 @@ class Lane:
         self.put(request)
         self.go_on()
 
-    def left(self, request: Ordered, *, is_undone: bool = False) -> None:
-        """A request or group is no longer under way. `is_undone`: it came back, and was queued again."""
+    def left(self, request: Ordered) -> None:
+        """Note that a request is no longer under way."""
         if request.is_ordered:
-            self._is_broken = self._is_broken or is_undone
             self._one_less(request)
         self.go_on()
         self._look_back()

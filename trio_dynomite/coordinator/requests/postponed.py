@@ -101,11 +101,9 @@ class Postponed:
             self._sizes[place] = self._sizes.get(place, 0) + size
             self._held += size
 
-    def release(self, place: Waiter) -> int:
-        """Note that a place has left the queue. Return its bytes."""
-        size = self._sizes.pop(place, 0)
-        self._held -= size
-        return size
+    def release(self, place: Waiter) -> None:
+        """Note that a place has left the queue."""
+        self._held -= self._sizes.pop(place, 0)
 
     def release_all(self) -> None:
         """Note that the queue is empty. Some waiters were never in it, such as the parts of a request."""

@@ -104,6 +104,7 @@ class Request:
     """Bytes of the arguments, while it waits."""
     is_waiting: bool = False
     _load: Load = field(init=False)
+    _deadlines: Deadlines = field(init=False)
     database: ClassVar[int] = 0
     """Commands on all keys are never forwarded, so this is unused."""
 
@@ -137,6 +138,7 @@ class Request:
             self.is_waiting = True
             self.size = sum(map(len, self.args))
             self._load = load
+            self._deadlines = deadlines
             load.begin(self.size)
             self.deadline_s = deadlines.watch(self, now_s, self.deadline_s)
 
@@ -145,13 +147,13 @@ class Request:
         if self.is_waiting:
             self.is_waiting = False
             self._load.end(self.size)
+            self._deadlines.forget(self)
 
     def done(self, reply: bytes) -> None:
         """Pass on the reply."""
         if self.is_waiting:
             self.end()
             self.waiter.done(reply)
-            self.args, self.waiter = [], NOBODY  # its deadline keeps this object for a while
 
     def expire(self) -> None:
         """End the request at its deadline."""

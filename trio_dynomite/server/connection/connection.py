@@ -16,7 +16,6 @@ from trio_dynomite.commands.memcached.specs import shown_as
 from trio_dynomite.coordinator.requests.announcements import Unanswered, refusal_after
 from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.coordinator.requests.postponed import UNWANTED, Postponed
-from trio_dynomite.data.databases import MARK, name_of
 from trio_dynomite.errors import UnreadableError
 from trio_dynomite.protocol.arrays import elements
 from trio_dynomite.protocol.pipe import Lost, Pipe
@@ -81,7 +80,7 @@ class Runner(Protocol):
         """Take the beginning of an incomplete request out of the reader, unless it is larger than `most`."""
 
     def end_of_transaction(self, data: bytes) -> int:
-        """Return where a transaction that Python has begun seems to end in these bytes; 0 if none does."""
+        """Return where a transaction that Python is reading seems to end in these bytes; 0 if none does."""
 
     def describe(self, client: Client) -> None:
         """Tell the native core the options of its requests."""
@@ -264,14 +263,6 @@ class Connection:
         """As in `Caller`."""
         return self.state.database
 
-    def with_name(self, spec: CommandSpec, args: list[bytes]) -> list[bytes]:
-        """A request with one key in its place, with its name there (`data/databases.py`)."""
-        if args[spec.first] < MARK and not self.state.database:
-            return args
-        args = [*args]
-        args[spec.first] = name_of(self.state.database, args[spec.first])
-        return args
-
     def enter(self, user: User) -> None:
         """From now on it is `user`'s."""
         self.state.user = user
@@ -329,11 +320,25 @@ class Connection:
         """How many of its commands were read and are not delayed."""
         return self.state.commands - len(self.backlog)
 
-    def take_over(self, client: Client, data: bytes) -> None:
-        """Go on in Python where the native core has stopped."""
+    def take_over(self, client: Client, data: bytes, end: int) -> None:
+        """Run the requests before `end` in Python. The native core resumes when they are answered."""
         if (name := client.take_last_command()) is not None:  # later, it would replace a newer one
             self.state.last_command = shown_as(name)
-        self.session.parse(data)
+        self._streams |= end < len(data)
+        self.session.parse(data[:end])
+        if end < len(data) and not self.is_closing and self._last_words is None:
+            self._keeps_back = True
+            client.keep_back(data[end:])
+            self._let_core_resume()
+
+    def _let_core_resume(self) -> None:
+        """End the wait of the bytes that the core keeps back, unless delayed commands are about to run.
+
+        Behind a wait without a deadline, Python takes those bytes, so that it can go on reading."""
+        is_due = not self.backlog.is_put_off or self._may_wait_long
+        if self._keeps_back and is_due and self.client is not None:
+            self._keeps_back = False
+            self.client.go_on()
 
     @property
     def is_busy(self) -> bool:
@@ -362,21 +367,6 @@ class Connection:
         """Return the places of its unanswered requests, except one that may wait forever."""
         places = [place for place in self.queue if place.reply is None and place is not self._endless]
         return places[:-1] if self.shared.coordinator.blocking.has(self) else places
-
-    def finish_transaction(self, data: bytes) -> bytes:
-        """Run the rest of a transaction that Python has begun. Return the other bytes, unless they wait."""
-        end = 0 if self.backlog.is_put_off else self.session.end_of_transaction(data)
-        if self.client is None or not 0 < end < len(data):
-            return data
-        self._streams = True
-        self.take_over(self.client, data[:end])
-        if self.is_closing or self._last_words is not None:
-            return b""
-        if not self.backlog.is_put_off:
-            return data[end:]
-        self._keeps_back = True
-        self.client.keep_back(data[end:])
-        return b""
 
     def _run_backlog(self) -> None:
         """Run commands until they must wait. With a disk, some at a time, when it has delivered their records
@@ -493,9 +483,7 @@ class Connection:
                 self.shared.on_error(error)
             return
         self.end_in_error(self._last_words)
-        if self._keeps_back and not self.backlog.is_put_off and self.client is not None:
-            self._keeps_back = False
-            self.client.go_on()
+        self._let_core_resume()
 
     def stall(self) -> Place:
         """Return a place for a later reply, and run nothing more before."""
@@ -643,30 +631,16 @@ class Connection:
         self.queue.append(place)
         return place
 
-    def divide(self, place: Place, writes: Sequence[bool]) -> list[Place]:
-        """Replace the place of several replies by one for each. `writes` says which requests write."""
-        places = [Place(self, writes=one) for one in writes]
-        for one in places:
-            one.asked_s = place.asked_s
-        place.reply = b""  # for those who watch it
-        self.postponed.hold(places[-1], self.postponed.release(place))
-        if place in self.queue:  # else the connection has ended
-            at = self.queue.index(place)
-            self.queue.rotate(-at)
-            self.queue.popleft()
-            self.queue.extendleft(reversed(places))
-            self.queue.rotate(at)
-        return places
-
     def take_from_core(self, writes: Sequence[bool], kinds: int, asked_s: float) -> list[Place]:
         """Return a place for each request that the native core has begun. Later commands wait for all."""
-        whole = Place(self)
-        whole.asked_s = asked_s
+        places = [Place(self, writes=one) for one in writes]
+        for place in places:
+            place.asked_s = asked_s
         if not self.is_closing:
-            self.queue.append(whole)
+            self.queue.extend(places)
             self.unanswered.add(kinds, None)
             self.put_off(0, self.has_places)
-        return self.divide(whole, writes)
+        return places
 
     def apart(self, submit: Callable[[], bytes | None]) -> bytes | None:
         """Run `submit`; if its reply comes later, give it a place of its own at the end of the queue."""
@@ -749,7 +723,6 @@ class Connection:
             if place.failure or place.specs:
                 failure = place.failure_of_write() or failure
                 may_have_failed |= bool(failure or place.failure)
-            place.reply = b""  # a deadline may keep the place for a while
         if failure:
             self._skip_behind(failure)
         data = b"".join(out)

@@ -5,7 +5,7 @@ from attrs import define, field
 from trio_dynomite.access.user import User
 from trio_dynomite.commands.spec import CommandSpec, Request, Routing
 from trio_dynomite.coordinator.replication.wait import Unconfirmed
-from trio_dynomite.protocol.requests import ARGUMENT_BYTES
+from trio_dynomite.server.requests import ARGUMENT_BYTES
 
 _LONG_BYTES = 1 << 16
 

@@ -20,7 +20,7 @@ from trio_dynomite.protocol.replies import error
 from trio_dynomite.server.connection.connection import TURN_BYTES, Connection, Place
 from trio_dynomite.server.memcached import permission, requests, words
 from trio_dynomite.server.memcached.words import shown, spoken
-from trio_dynomite.server.modes import LOOKING, MONITORED, TIMED
+from trio_dynomite.server.modes import MONITORED
 
 if TYPE_CHECKING:
     from trio_dynomite.native.clients import Client
@@ -104,20 +104,13 @@ class MemcachedSession:
         connection = self.connection
         self.state.last_active_s = self.server.coordinator.turn.mono_s  # they may have been delayed
         out: list[bytes] = []
-        queue, coordinator, service = connection.queue, self.server.coordinator, self.service
-        counts: dict[bytes, int] = {}
-        watch = self.server.connections.modes and self.server.connections.modes & (
-            MONITORED | TIMED | LOOKING
-        )
-        size, started, before = 0, perf_counter(), coordinator.executor.made
+        queue, coordinator = connection.queue, self.server.coordinator
+        size, before = 0, coordinator.executor.made
         for number, request in enumerate(commands):
             if (waits_for := self._must_wait_for(request)) is not None:
                 connection.put_off(len(commands) - number, waits_for)
                 break
-            verb = request.verb
-            if verb in requests.ANSWERS:
-                counts[verb] = counts.get(verb, 0) + 1
-            reply = self._watched(request) if watch else self._answer(request)
+            reply = self._run(request)
             if reply is None:
                 if coordinator.executor.made - before > TURN_BYTES or connection.must_stop:
                     connection.put_off(len(commands) - number - 1)
@@ -137,8 +130,6 @@ class MemcachedSession:
             if connection.is_closing:
                 break
         connection.count_run(coordinator.executor.made - before)
-        if counts:
-            service.count(self.state, counts, commands, perf_counter() - started, is_counted=bool(watch))
         if out:
             self.server.statistics.durations.answered += len(out)
             connection.pipe.write(b"".join(out))
@@ -176,15 +167,18 @@ class MemcachedSession:
             router.table.locate(name), spec, [NAMES[spec.name], name, *args[1:]], self.connection
         )
 
-    def _watched(self, request: Request) -> bytes | None:
-        """Answer a request that is monitored, or timed on its own."""
+    def _run(self, request: Request) -> bytes | None:
+        """Answer a request; count, time and show it."""
         if request.verb not in requests.ANSWERS:
             return self._answer(request)
         server, name, args = self.server, words.name_of(request.verb), shown(request)
         if server.connections.modes & MONITORED:
             server.monitors.show_line(self.state.address, args)
+        self.state.commands += 1
+        self.state.last_command = name
         started = perf_counter()
         reply = self._answer(request)
+        self.service.count(request.verb, 1)
         server.statistics.tallies.ran(self.state, name, args, perf_counter() - started)
         return reply
 

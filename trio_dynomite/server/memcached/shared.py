@@ -9,12 +9,11 @@ from trio_dynomite.coordinator.requests.request import ReplyTo
 from trio_dynomite.coordinator.requests.router import ask
 from trio_dynomite.protocol.replies import is_error
 from trio_dynomite.server.connection.connection import Connection
-from trio_dynomite.server.memcached.words import name_of, shown, spoken
+from trio_dynomite.server.memcached.words import spoken
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.replication.batch import Batch
     from trio_dynomite.commands.spec import CommandSpec
-    from trio_dynomite.protocol.memcached_lines import Request
     from trio_dynomite.server.connection.connection import Place
     from trio_dynomite.server.connection.state import ClientState
     from trio_dynomite.server.server import Server
@@ -78,9 +77,10 @@ class Shared:
 
     def __attrs_post_init__(self) -> None:
         if self.server.connections.native is not None:
-            self.server.connections.native.on_items = self._count
+            self.server.connections.native.on_items = self.count
 
-    def _count(self, verb: bytes, count: int) -> None:
+    def count(self, verb: bytes, count: int) -> None:
+        """Count requests for `stats`."""
         self.counts[verb] = self.counts.get(verb, 0) + count
 
     @property
@@ -96,31 +96,6 @@ class Shared:
         self.hits_before, self.misses_before = keyspace.item_hits, keyspace.item_misses
 
     # What administrators of Redis see of these clients
-
-    def count(
-        self,
-        state: ClientState,
-        counts: dict[bytes, int],
-        requests: list[Request],
-        seconds: float,
-        *,
-        is_counted: bool,
-    ) -> None:
-        """Count requests by verb; `is_counted`: they are already in INFO commandstats."""
-        for verb, count in counts.items():
-            self._count(verb, count)
-        state.commands += sum(counts.values())
-        state.last_command = name_of(next(one.verb for one in reversed(requests) if one.verb in counts))
-        if is_counted:
-            return
-        tallies = self.server.statistics.tallies
-        if len(requests) == 1:
-            name = name_of(requests[0].verb)
-            tallies.single_s[name].append(seconds)
-            if seconds >= tallies.slow_s:
-                tallies.on_slow(state, name, shown(requests[0]), seconds)
-        else:
-            tallies.ran_together({name_of(verb): count for verb, count in counts.items()}, seconds)
 
     def flush_later(self, delay: int) -> None:
         """Delete everything in this many seconds, or at that date; 0: it is done, so cancel a delayed

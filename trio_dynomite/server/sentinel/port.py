@@ -19,7 +19,6 @@ from trio_dynomite.commands.table import find
 from trio_dynomite.errors import CommandError, ProtocolError
 from trio_dynomite.protocol import replies
 from trio_dynomite.protocol.replies import NULL, OK, PONG, array, bulk, bulk_array, integer
-from trio_dynomite.protocol.requests import Limits, RequestReader
 from trio_dynomite.server.answers import authentication
 from trio_dynomite.server.answers.answer import REDIS_VERSION
 from trio_dynomite.server.answers.connection import checked_name
@@ -27,6 +26,7 @@ from trio_dynomite.server.answers.info.layout import section, titles
 from trio_dynomite.server.libraries import gets_event
 from trio_dynomite.server.messages.pubsub import push_message
 from trio_dynomite.server.permission import STRANGERS_OUTPUT
+from trio_dynomite.server.requests import Limits, RequestReader
 from trio_dynomite.server.sentinel.choice import CHANNEL
 from trio_dynomite.server.sentinel.command import Asker, answer
 

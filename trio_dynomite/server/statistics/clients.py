@@ -23,7 +23,6 @@ class Statistics:
     """The statistics of one server."""
 
     turn: Turn
-    on_slow_pipeline: Callable[[], None]
     startup_bytes: int
     """The memory of the process when the node was made."""
     counters: Counters = field(factory=Counters)
@@ -65,10 +64,15 @@ class Statistics:
     history: History = field(init=False)
 
     def __attrs_post_init__(self) -> None:
-        self.tallies = Tallies(self._was_slow, self.on_slow_pipeline)
+        self.tallies = Tallies(self._was_slow)
         self.rates, self.history = Rates(self._totals), History(self._note)
 
-    def set_slow(self, threshold_usec: int | None, max_entries: int | None, threshold_ms: int | None) -> None:
+    def set_slow(
+        self,
+        threshold_usec: int | None = None,
+        max_entries: int | None = None,
+        threshold_ms: int | None = None,
+    ) -> None:
         """Change when a command is slow: for the slow log, for the latency monitor; and how many are kept."""
         if threshold_usec is not None:
             self.slowlog.threshold_usec = threshold_usec

@@ -1,9 +1,4 @@
-"""Count the calls, time and errors of each command.
-
-The quick commands of a pipeline are counted and timed together, each with an equal share. Every other command
-is timed on its own. `on_slow` is called for a slow command. If a pipeline of quick commands was slow, the
-server times each command on its own for a while, to find the slow one.
-"""
+"""Count the calls, time and errors of each command."""
 
 from collections import Counter, defaultdict
 from collections.abc import Callable, Mapping
@@ -67,7 +62,6 @@ class Tallies:
 
     on_slow: Callable[[Client, str, list[bytes], float], None]
     """Called for a command that took at least `slow_s`, with its seconds."""
-    on_slow_pipeline: Callable[[], None]
     slow_s: float = inf
     single_s: defaultdict[str, list[float]] = field(factory=lambda: defaultdict(list))
     """Name → seconds of those that ran alone and are not counted yet."""
@@ -78,8 +72,6 @@ class Tallies:
     """The node's own errors by first word. A script's error can begin with the same word."""
     failures: int = 0
     """The number of those in FAILURES, since the start."""
-    timed_s: float = 0.0
-    """Seconds of commands that were timed by themselves, in all."""
     _commands: dict[str, Tally] = field(factory=dict)
 
     def of(self, name: str) -> Tally:
@@ -105,7 +97,6 @@ class Tallies:
     def ran(self, session: Client, name: str, args: list[bytes], seconds: float) -> None:
         """Note a command that ran on its own."""
         self.single_s[name].append(seconds)
-        self.timed_s += seconds
         if seconds >= self.slow_s:
             self.on_slow(session, name, args, seconds)
 
@@ -125,12 +116,6 @@ class Tallies:
         tally.spans[slow] = tally.spans.get(slow, 0) + 1
         if seconds >= self.slow_s:
             self.on_slow(session, name, args, seconds)
-
-    def ran_together(self, counts: Mapping[str, int], seconds: float) -> None:
-        """Add quick commands that took `seconds` together, by name."""
-        self.add_together(counts, seconds)
-        if seconds >= self.slow_s:
-            self.on_slow_pipeline()
 
     def rejected(self, name: str | None, text: str) -> None:
         """Count a request that was refused with `text` before it ran; `name` is its command, if it is

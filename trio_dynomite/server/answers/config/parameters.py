@@ -196,10 +196,12 @@ def _number(put: Callable[[Server, int], None], least: int = 0, most: int = INT6
 
 _SETTERS: dict[str, Setter] = {
     "acllog-max-len": _number(lambda server, length: setattr(server.users.log, "length_max", length)),
-    "latency-monitor-threshold": _number(lambda server, ms: server.set_slow(threshold_ms=ms)),
+    "latency-monitor-threshold": _number(lambda server, ms: server.statistics.set_slow(threshold_ms=ms)),
     "request-timeout": _number(_set_request_timeout, least=1, most=3_600_000),
-    "slowlog-log-slower-than": _number(lambda server, usec: server.set_slow(threshold_usec=usec), least=-1),
-    "slowlog-max-len": _number(lambda server, entries: server.set_slow(max_entries=entries)),
+    "slowlog-log-slower-than": _number(
+        lambda server, usec: server.statistics.set_slow(threshold_usec=usec), least=-1
+    ),
+    "slowlog-max-len": _number(lambda server, entries: server.statistics.set_slow(max_entries=entries)),
     "tcp-keepalive": _number(lambda server, seconds: setattr(server, "keepalive_s", seconds), most=_INT_MAX),
     "timeout": _number(lambda server, seconds: server.idle.set_timeout(seconds), most=_INT_MAX),
     "tracking-table-max-keys": _number(lambda server, keys: server.tracking.limit(keys)),

@@ -1,31 +1,24 @@
 """Read the requests of a client: RESP arrays and inline commands, as Redis does.
 
-hiredis reads complete commands in C, which is the frequent case. A slower parser in Python reads everything
-else: incomplete, inline and malformed commands. It knows exactly where a command ends, and returns Redis's
-own protocol errors. Memory is allocated as data arrives, not when a size is announced. Source:
+The native core reads complete commands of the usual form. A slower parser in Python reads everything else:
+incomplete, inline and malformed commands. It returns Redis's own protocol errors. Memory is allocated as data
+arrives, not when a size is announced. Source:
 https://redis.io/docs/latest/develop/reference/protocol-spec/ and `processMultibulkBuffer`.
 """
 
 import re
-from typing import Any
 
-import hiredis
 from attrs import define, field
 
 from trio_dynomite.errors import ProtocolError, TooMuchInputError
+from trio_dynomite.native.requests import read_commands
 from trio_dynomite.protocol.foreign import refuse_foreign
 from trio_dynomite.protocol.inline import split_arguments
 
-_END = b"+\r\n"
 _NO_CRLF = "invalid CRLF in request"
-_READ_BYTES = 1 << 16
-_MANY_DIGITS = 7
-_many = re.compile(rb"\*[0-9]{%d}" % _MANY_DIGITS).search
 _plain_length = re.compile(rb"\$([1-9][0-9]{0,8})\r\n").match
 ARGUMENT_BYTES = 40
 """The approximate memory overhead of an argument."""
-_SHORT_BYTES, _STARS_MAX = 4096, 64
-"""Up to this size, or with more stars than this, a regular expression is fastest. Otherwise `find` is."""
 
 
 @define(kw_only=True)
@@ -47,7 +40,6 @@ class RequestReader:
     """Reads the requests of one client."""
 
     limits: Limits
-    _fast: Any = field(factory=hiredis.Reader)
     _rest: bytearray = field(factory=bytearray)
     """The incomplete argument or line."""
     _wanted: int = 0
@@ -60,12 +52,6 @@ class RequestReader:
     """The number of arguments that it still lacks."""
     _held: int = 0
     """The memory of `_unfinished`."""
-    _is_careful: bool = field(init=False)
-    """Whether the limits are so low that a command within one read may exceed them."""
-
-    @_is_careful.default
-    def _low_limits(self) -> bool:
-        return min(self.limits.bulk, self.limits.multibulk, self.limits.inline) < _READ_BYTES
 
     def feed(self, data: bytes) -> list[list[bytes]]:
         """Return the commands that `data` completes.
@@ -78,9 +64,7 @@ class RequestReader:
             data = bytes(self._rest)
             self._rest.clear()
         self._wanted = self._announced = 0
-        if self._unfinished is not None or data[:1] != b"*" or self._is_careful:
-            return self._careful(data, 0, [])
-        return self._quick(data, [])
+        return self._read(data)
 
     @property
     def is_within(self) -> bool:
@@ -111,63 +95,28 @@ class RequestReader:
         count = 0 if self._unfinished is None else len(self._unfinished) + self._missing
         return count, self._announced
 
-    def _quick(self, data: bytes, before: list[list[bytes]]) -> list[list[bytes]]:
-        """Parse `data`, which begins with a command, with hiredis. Return `before` and the new commands."""
-        reader = self._fast
+    def _read(self, data: bytes) -> list[list[bytes]]:
+        """Return the commands in `data`, and keep the incomplete end."""
         commands: list[list[bytes]] = []
-        if _may_announce_many(data):
-            return self._careful(data, 0, before)
+        start = 0
         try:
-            # hiredis does not report whether it is inside a command. The empty string at the end shows it. It
-            # is returned as a string of its own after a complete command, and as an argument of an incomplete
-            # one.
-            reader.feed(data + _END)
-            while type(command := reader.gets()) is list:
-                for argument in command:
-                    if type(argument) is not bytes:
-                        raise TypeError
-                commands.append(command)
-            if command == b"" and not reader.has_data():
-                # hiredis also takes strings of other types, and any two bytes for the end of a value.
-                if _encoded(commands) != data:
-                    raise TypeError
-                if [] in commands:
-                    commands = [command for command in commands if command]
-                return before + commands if before else commands
-            if command is not False:
-                raise TypeError
-        except TypeError, hiredis.ProtocolError:
-            # Not a valid command: the slower parser finds the right error.
-            self._fast = hiredis.Reader()
-            return self._careful(data, 0, before)
-        self._fast = hiredis.Reader()
-        whole = _encoded(commands)
-        if len(whole) > len(data):
-            # The empty string was taken for an argument of the incomplete command.
-            whole = whole[: -len(_encoded([commands.pop()]))]
-        if not data.startswith(whole):
-            return self._careful(data, 0, before)
-        return self._careful(data, len(whole), before + [command for command in commands if command])
-
-    def _careful(self, data: bytes, start: int, commands: list[list[bytes]]) -> list[list[bytes]]:
-        """Parse `data` from `start` on without hiredis. Return `commands` and the new ones, and keep the
-        incomplete end."""
-        try:
-            while start < len(data):
-                resumed = self._unfinished is not None
+            while (start := self._read_usual(data, start, commands)) < len(data):
                 start, command = self._read_command(data, start)
                 if command is None:
+                    self._rest += memoryview(data)[start:]
                     break
                 if command:
                     commands.append(command)
-                if resumed and not self._is_careful and data[start : start + 1] == b"*":
-                    return self._quick(data[start:], commands)
         except ProtocolError as error:
-            # A call within this one may have found more of them.
-            error.commands_before = getattr(error, "commands_before", commands)  # type: ignore[attr-defined]
+            error.commands_before = commands  # type: ignore[attr-defined]
             raise
-        self._rest += memoryview(data)[start:]
         return commands
+
+    def _read_usual(self, data: bytes, start: int, commands: list[list[bytes]]) -> int:
+        """Append the commands that the native core can read, and return where they end."""
+        if self._unfinished is not None:
+            return start
+        return read_commands(data, start, self.limits.multibulk, self.limits.bulk, commands)
 
     def _read_command(self, data: bytes, start: int) -> tuple[int, list[bytes] | None]:
         """Read one command. Return the position after it, and the command or None if it is incomplete."""
@@ -249,24 +198,6 @@ class RequestReader:
         if end - start > self.limits.inline:
             raise ProtocolError("too big inline request")
         return end + 1, split_arguments(data[start:end].removesuffix(b"\r"))
-
-
-def _may_announce_many(data: bytes) -> bool:
-    """Whether a command may announce a million arguments. hiredis would allocate memory for all of them."""
-    if len(data) < _SHORT_BYTES or data.count(b"*") > _STARS_MAX:
-        return _many(data) is not None
-    at = data.find(b"*")
-    while at >= 0:
-        if _many(data, at, at + _MANY_DIGITS + 1) is not None:
-            return True
-        at = data.find(b"*", at + 1)
-    return False
-
-
-def _encoded(commands: list[list[bytes]]) -> bytes:
-    """`commands` in the one way that Redis accepts."""
-    packed: list[bytes] = [hiredis.pack_command(tuple(command)) for command in commands]  # type: ignore[arg-type]
-    return b"".join(packed)
 
 
 def _parse_length(text: bytes) -> int:

@@ -1,0 +1,3 @@
+"""The function of `requests.pyx` that Python code uses."""
+
+def read_commands(data: bytes, start: int, most: int, longest: int, commands: list[list[bytes]]) -> int: ...
