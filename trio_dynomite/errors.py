@@ -66,6 +66,10 @@ class CommandError(DynomiteError):
     """A well-formed command is refused. The text is the error reply; its first word is Redis's: ERR…"""
 
 
+class WrongTypeError(CommandError):
+    """A key holds another kind of value than the command needs."""
+
+
 class SnapshotError(DynomiteError):
     """A snapshot cannot be read or written; the text says why."""
 

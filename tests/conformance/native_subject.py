@@ -76,6 +76,7 @@ class NativeSubject:
             evolve(layout(), cluster=cluster, timeouts=Timeouts(), repair=Repair(), **own),
             "n1",
             self._read_clocks(),
+            read_mono_s=lambda: 0.0,
             run_id="ab" * 20,
             rng=Random(1),
             log=lambda event, **facts: None,

@@ -347,15 +347,11 @@ def _down(document: Document, nodes: Sequence[Mapping[str, Any]], text: str, set
         advice = f"{start} them under the same names, and they sync with their peers:"
     command: str | list[str] = ["--node", names[0]]
     if settings.platform == KUBERNETES:
-        advice, command = (
-            "Kubernetes starts a pod again by itself. See why it has not:",
-            f"kubectl describe pod {names[0]}",
-        )
+        advice = "Kubernetes starts a pod again by itself. See why it has not:"
+        command = f"kubectl describe pod {names[0]}"
     elif settings.platform == SYSTEMD:
-        advice, command = (
-            f"{advice[:-1]}. On its machine, run:",
-            f"systemctl restart trio-dynomite@{names[0]}",
-        )
+        advice = f"{advice[:-1]}. On its machine, run:"
+        command = f"systemctl restart trio-dynomite@{names[0]}"
     elif names[0] not in settings.listed:
         command = ["FILE", *command]
         advice = f"{advice[:-1]}. FILE is cluster.toml, or the file that join or replace wrote:"

@@ -51,7 +51,7 @@ class Roster:
     coordinator: Upcalls = field(init=False)
     on_called: Callable[[Peer], None] = lambda peer: None
     """Called when this node should connect to a peer now: it has called, or is needed after its sleep."""
-    lacks_majority: Callable[[], bool] = lambda: False
+    lacks_majority: Callable[[], bool] = field(init=False)
     """Whether this node reaches a majority for none of its keys; a proxy, for no key."""
     has_served: bool = False
     """This node has been NORMAL since its start."""

@@ -100,9 +100,9 @@ class Coordinator:
     parking: Parking = field(factory=Parking)
     look_at_clock: Callable[[], None] = lambda: None
     """Called before a request with a deadline: begins the turn again if the process was paused."""
-    read_mono_s: Callable[[], float] = lambda: -inf
+    read_mono_s: Callable[[], float] = field(init=False)
     """Reads the monotonic clock within a turn."""
-    is_indexing: Callable[[], bool] = lambda: False
+    is_indexing: Callable[[], bool] = field(init=False)
     """Whether searches would have to wait for this node, which has just started or met damage."""
     blocking: Blocking = field(init=False)
     written_keys: WrittenKeys = field(init=False)

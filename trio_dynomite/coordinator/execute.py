@@ -155,7 +155,7 @@ class Executor:
         if needs_home and (refusal := self.why_not_in_sort(keys)):
             raise CommandError(refusal)
         if self.replica_set is not None:
-            missing = set(store.missing(keys) if store.capabilities.is_remote else ())
+            missing = set(store.missing(keys))
             self.note_found([key for key in keys if key not in missing])
 
     def note_list(self, replica_sets: list[ReplicaSet]) -> None:

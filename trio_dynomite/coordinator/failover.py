@@ -60,8 +60,8 @@ class Failover:
     retry_waiting: Callable[[], None]
     """Tries again whatever waits for a primary or a quorum."""
     on_serving: Callable[[], None]
-    on_state: Callable[[NodeState], None] = lambda state: None
-    on_replica_sets: Callable[[], None] = lambda: None
+    on_state: Callable[[NodeState], None] = field(init=False)
+    on_replica_sets: Callable[[], None] = field(init=False)
     """Called after a peer, a lease, a primary or the ring has changed."""
     node: Node = field(init=False)
     own: OwnState = field(init=False)

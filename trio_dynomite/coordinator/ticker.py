@@ -12,7 +12,7 @@ is blamed for silence in that time.
 from collections.abc import Callable
 from math import inf
 
-from attrs import define
+from attrs import define, field
 
 TICK_S, BEAT_S = 0.05, 0.025
 """Least time between two ticks, and between two beats."""
@@ -37,7 +37,7 @@ class Ticker:
     beat_due_s: Callable[[], float]
     set_alarm: Callable[[float], None] = lambda when_s: None
     """Sets the time at which there must be a turn; replaces the time before."""
-    on_late: Callable[[float], None] = lambda late_s: None
+    on_late: Callable[[float], None] = field(kw_only=True)
     may_s: float = inf
     """From this time on, a turn does a tick or a beat. There is none before `begin`."""
     _must_s: float = inf

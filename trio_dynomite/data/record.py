@@ -41,7 +41,7 @@ import xxhash
 
 from trio_dynomite.data.long_string import LONG, LongString, joined
 from trio_dynomite.data.stamp import NODE_BITS, NODE_MASK, is_horizon, pack
-from trio_dynomite.errors import CommandError
+from trio_dynomite.errors import WrongTypeError
 
 WRONG_TYPE = "WRONGTYPE Operation against a key holding the wrong kind of value"
 
@@ -226,7 +226,7 @@ def text(record: Record) -> bytes:
     if counts is None:
         return joined(record[VALUE])
     if type(counts) is not tuple:
-        raise CommandError(WRONG_TYPE)
+        raise WrongTypeError(WRONG_TYPE)
     return b"%d" % total(record) if is_counted(counts) else joined(record[VALUE])
 
 

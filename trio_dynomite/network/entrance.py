@@ -35,7 +35,7 @@ class Entrance:
     security: Security
     certificates: Certificates | None
     handshakes: Handshakes
-    lacks_secret: Callable[[], bool] = lambda: False
+    lacks_secret: Callable[[], bool]
     """Whether the node has data to protect, and no secret by which it could tell peers from strangers. Then a
     single node admits nobody. Others have got their password by a command, and admit no new member."""
     is_alone: bool = False

@@ -146,11 +146,9 @@ class Supervisors:
     async def run(self, *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
         """Keep all peers connected, also those that join later, until cancelled."""
         cluster, members = self.cluster, self.cluster.members
-        cluster.detector.on_down, cluster.roster.on_called, members.on_left = (
-            self._on_down,
-            self._on_called,
-            self._on_left,
-        )
+        cluster.detector.on_down = self._on_down
+        cluster.roster.on_called = self._on_called
+        members.on_left = self._on_left
         async with trio.open_nursery() as nursery:
             before, members.on_joined = members.on_joined, partial(self._supervise, nursery)
             try:

@@ -119,10 +119,8 @@ def build_coordinator(
     if settings.cluster.seeds is not None:
         coordinator.cluster.members.discovery.open(settings.timeouts.warm_up)
     if store.capabilities.is_scannable:  # otherwise replicas cannot be compared
-        coordinator.repair.interval_s, coordinator.repair.repairing.rate = (
-            settings.repair.interval,
-            settings.repair.rate,
-        )
+        coordinator.repair.interval_s = settings.repair.interval
+        coordinator.repair.repairing.rate = settings.repair.rate
         coordinator.repair.tombstones.grace_s = settings.repair.tombstone_grace
     if settings.repair.read_chance and not store.capabilities.is_remote:
         coordinator.router.read_repair = ReadRepair(

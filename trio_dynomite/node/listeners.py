@@ -116,10 +116,18 @@ class Listeners:
         server, limits = self.server, self.server.settings.limits
         host, gate = server.settings.node(server.coordinator.node.name).host, server.coordinator.store.gate
         listener = Listener(
-            self.hub, host, port, serve, limits.client_output, gate, path=path, unread=self.unread
+            self.hub,
+            host,
+            port,
+            serve,
+            limits.client_output,
+            gate,
+            path=path,
+            unread=self.unread,
+            keepalive_s=lambda: server.keepalive_s,
+            on_no_room=self._count_no_room,
         )
-        listener.traffic, listener.keepalive_s = server.statistics.traffic, lambda: server.keepalive_s
-        listener.on_no_room, listener.spool_max = self._count_no_room, limits.client_input
+        listener.traffic, listener.spool_max = server.statistics.traffic, limits.client_input
         return listener
 
     async def serve_peers(self, *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:

@@ -139,6 +139,7 @@ class NodeProcess:
             self.settings,
             self.name,
             both_clocks(),
+            read_mono_s=time.monotonic,
             run_id=secrets.token_hex(20),
             rng=random.Random(),
             log=log_event,
@@ -154,7 +155,7 @@ class NodeProcess:
         self.keeper = raw.keeper = store_factory.make_keeper(settings, coordinator)
         if self.keeper is not None:
             server.troubles.reasons["hints_unstored"] = self.keeper.failure
-        self.hub, raw.coordinator.read_mono_s = make_hub(raw, self._on_error), time.monotonic
+        self.hub = make_hub(raw, self._on_error)
         raw.side_jobs.on_failed = self._on_job_failed
         self.alarm = Alarm(self.hub)
         raw.ticker.set_alarm = self.alarm.set

@@ -92,6 +92,7 @@ async def run(
         descriptors.fitted_for_proxy(settings, len(told.view.nodes)),
         name,
         both_clocks(),
+        read_mono_s=time.monotonic,
         run_id=secrets.token_hex(20),
         rng=random.Random(),
         log=log_event,
@@ -164,7 +165,7 @@ class ProxyProcess:
 
     def __attrs_post_init__(self) -> None:
         raw, server = self.raw, self.raw.server
-        self.hub, raw.coordinator.read_mono_s = make_hub(raw, self._on_error), time.monotonic
+        self.hub = make_hub(raw, self._on_error)
         raw.side_jobs.on_failed = lambda name, error: log.error(
             "a side job has failed", job=name, exc_info=error
         )

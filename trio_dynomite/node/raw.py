@@ -85,8 +85,13 @@ class RawNode:
         turn.attempt, self.server.troubles.failing_jobs = self.side_jobs.attempt, self.side_jobs.why_failing
         self.sentinel_port = SentinelPort(self.server)
         self.server.majority.on_look.append(Leaving(self.server).look)
-        self.ticker = Ticker(self._tick, lambda: self.server.due_s, self._beat, self._beat_due_s)
-        self.ticker.on_late = self.coordinator.was_late
+        self.ticker = Ticker(
+            self._tick,
+            lambda: self.server.due_s,
+            self._beat,
+            self._beat_due_s,
+            on_late=self.coordinator.was_late,
+        )
         self.coordinator.failover.on_state = self._on_state
         self.coordinator.roster.busy.on_busy = self.gossip.say_busy
         self.coordinator.disk.on_unstored = self.server.withhold
@@ -197,6 +202,7 @@ def assemble(
     name: str,
     now: tuple[int, float],
     *,
+    read_mono_s: Callable[[], float],
     run_id: str,
     rng: Random,
     log: Callable[..., None],
@@ -212,10 +218,9 @@ def assemble(
     durable_nodes, settings = settings.durable_nodes, settings.of_node(name)
     coordinator = build_coordinator(settings, name, now_ms, log, rng, make_store, view)
     roster, limits = coordinator.roster, settings.limits
-    coordinator.cluster.identity.run, coordinator.cluster.identity.durable_nodes = (
-        int(run_id[:16], 16),
-        durable_nodes,
-    )
+    coordinator.read_mono_s = read_mono_s
+    coordinator.cluster.identity.run = int(run_id[:16], 16)
+    coordinator.cluster.identity.durable_nodes = durable_nodes
     server = Server(
         coordinator,
         settings,

@@ -49,11 +49,9 @@ def make_hub(
 def open_client(hub: Hub, connection: Connection, pipe: Channel | TlsPipe, channel: Channel) -> None:
     """Start to read a client's requests. `pipe` is `channel`, or the TLS layer on top of it."""
     client = channel.client = connection.client
-    channel.answers_first, connection.input, connection.stretch = (
-        connection.answers_first,
-        channel,
-        pipe.stretch,
-    )
+    channel.answers_first = connection.answers_first
+    connection.input = channel
+    connection.stretch = pipe.stretch
     if pipe is channel:  # a record of TLS may have no request in it
         connection.has_unread = partial(_has_unread, channel.sock)
     if client is not None:

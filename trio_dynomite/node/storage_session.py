@@ -241,7 +241,7 @@ class StorageSession:
     """How many keys the server had when it was connected."""
     lost: str = ""
     """Why the session has ended."""
-    on_lost: Callable[[], None] = lambda: None
+    on_lost: Callable[[], None] = field(init=False)
     modules: list[CommandSpec] = field(factory=list)
     """The commands of the server's modules."""
     _is_begun: trio.Event = field(factory=trio.Event)

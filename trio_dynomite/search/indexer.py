@@ -22,7 +22,7 @@ from trio_dynomite.protocol.replies import error
 from trio_dynomite.search.documents import BYTES_A_SLICE, KEYS_A_READ, document_at, keys_among, size_of
 from trio_dynomite.search.found import Document, Scope
 from trio_dynomite.search.index import Index
-from trio_dynomite.search.jobs import ENDED, Job, Jobs, Work
+from trio_dynomite.search.jobs import Job, Jobs, Pause, Work
 from trio_dynomite.search.query import And, Search
 from trio_dynomite.search.schema import Definition
 
@@ -177,28 +177,28 @@ class Indexer:
         self._is_at_work = False
         may_change = self.built < 1 or self._marked or self._flushed or self._behind or self.index.leaving
         try:
-            waits_for_disk = self._step(self._work)
+            pause = self._step(self._work)
         except UnreadableError as why:
             self.coordinator.store.health.on_unreadable(why)
             self.built = 0.0
             self.on_unreadable(self)
             raise
-        self._is_at_work = waits_for_disk is None
-        if waits_for_disk is ENDED:
+        self._is_at_work = pause is None
+        if pause is Pause.ENDED:
             self._work = None
-        elif not waits_for_disk:
+        elif pause is not Pause.DISK:
             self.coordinator.turn.soon(self._go_on)
         if may_change:
             self.size = self.index.size
             self.on_change()
 
-    def _step(self, work: Work) -> bool | None:
+    def _step(self, work: Work) -> Pause | None:
         is_outrun = self._news and self._backlog > _BACKLOG_MAX
         self._stride = min(2 * self._stride, _STRIDE_MAX) if is_outrun else max(self._stride // 2, 1)
         self._news, pause = 0, None
         for _ in range(self._stride):
             self._room = BYTES_A_SLICE
-            pause = next(work, ENDED)
+            pause = next(work, Pause.ENDED)
             if pause is not None or self._backlog <= _BACKLOG_MAX:
                 break
         return pause
@@ -232,7 +232,6 @@ class Indexer:
         return error("TIMEOUT the search has taken too long; narrow it, or give it a longer TIMEOUT")
 
     def _rounds(self) -> Work:
-        """A slice of indexing ends with None, and one of searches with False."""
         if self.built < 1:
             yield from self._build()
         while self._marked or self._flushed or self._jobs.waiting or self.index.leaving:
@@ -241,9 +240,9 @@ class Indexer:
             while self._jobs.running:
                 if due := self.index.take_due(self.coordinator.keyspace.now_ms):  # an expiry is a change, too
                     self._marked.update(dict.fromkeys(due))
-                waits_for_disk = self._jobs.run()
+                pause = self._jobs.run()
                 if self._jobs.running:
-                    yield waits_for_disk
+                    yield pause
             if self.index.leaving:
                 yield None
                 next(self.index.sweep(len(self.index.leaving)), None)
@@ -255,7 +254,7 @@ class Indexer:
         if store.capabilities.is_on_disk:
             names, fields = [name_of(0, key) for key in keys], list(self.definition.sources)
             if not store.when_here(names, self._go_on, [(name, fields) for name in names]):
-                yield True
+                yield Pause.DISK
 
     def _build(self) -> Work:
         store = self.coordinator.store
@@ -263,7 +262,7 @@ class Indexer:
         while done < len(slots):
             some = store.leading(islice(slots, done, None), _NAMES_A_SLICE)
             if not store.when_open(some, self._go_on, is_full=False):
-                yield True
+                yield Pause.DISK
             for slot in some:
                 names = store.keys(slot)
                 while read := [*islice(names, _NAMES_A_SLICE)]:

@@ -1,7 +1,8 @@
 """The searches of one index at a replica: their deadlines, their slices, and the fields of their rows."""
 
 from collections.abc import Callable, Collection, Generator
-from typing import TYPE_CHECKING, Any
+from enum import Enum, auto
+from typing import TYPE_CHECKING
 
 from attrs import define, field
 
@@ -21,9 +22,18 @@ from trio_dynomite.search.replies import repeated_bytes, returned_fields
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.coordinator import Coordinator
 
-type Work = Generator[bool | None]
-"""It yields at the end of each slice: True if the disk will call back."""
-ENDED: Any = object()
+
+class Pause(Enum):
+    """Why work has stopped, other than at the end of a slice of indexing."""
+
+    SEARCHING = auto()
+    DISK = auto()
+    """The disk will call back."""
+    ENDED = auto()
+
+
+type Work = Generator[Pause | None]
+"""It yields at the end of each slice."""
 
 
 @define(eq=False)
@@ -73,23 +83,23 @@ class Jobs:
                 self.running.pop(job, None)
                 job.answer(reply())
 
-    def run(self) -> bool:
-        """Give each running search a slice. Return whether some are left, and all these wait for the disk."""
+    def run(self) -> Pause:
+        """Give each running search a slice. Return DISK if some are left, and all these wait for the disk."""
         can_go_on = False
         for job, work in [*self.running.items()]:
             self._room = BYTES_A_SLICE
             try:
-                waits_for_disk = next(work, ENDED)
+                pause = next(work, Pause.ENDED)
             except Exception as failure:  # the index is unchanged, and can serve the others
                 is_refusal = isinstance(failure, CommandError)
                 report = self.coordinator.executor.report_bug
                 job.answer(error(str(failure)) if is_refusal else report("ft.search", failure))
-                waits_for_disk = ENDED
-            if waits_for_disk is ENDED:
+                pause = Pause.ENDED
+            if pause is Pause.ENDED:
                 self.running.pop(job, None)
-            can_go_on |= not waits_for_disk
+            can_go_on |= pause is None
         self._is_asleep = bool(self.running) and not can_go_on
-        return self._is_asleep
+        return Pause.DISK if self._is_asleep else Pause.SEARCHING
 
     def _search(self, index: Index, job: Job) -> Work:
         matches = yield from find(index, job.search, job.scope)
@@ -124,7 +134,7 @@ class Jobs:
 
             if not store.when_here(names, arrived, [(one, WHOLE) for one in names]):
                 while not has_come:
-                    yield True
+                    yield Pause.DISK
 
     def _fill(self, index: Index, search: Search, row: Row, repeats: Repeats) -> bool:
         """Give a row its fields. False if its document has changed during the search, and matches no more."""

@@ -134,7 +134,9 @@ class _Finding(Run):
             if positions is None and not index.leaving and sum(len(plan.names) for plan in plans) == 1:
                 frequencies.append(plans[0].count)
             else:
-                frequencies.append(len((yield from self._held((yield from Union(self, plans).listed())))))
+                numbers = yield from Union(self, plans).listed()
+                held = yield from self._held(numbers)
+                frequencies.append(len(held))
         if positions is None:
             return Statistics(index.count, index.length, frequencies)
         start, stop = positions.start, positions.stop

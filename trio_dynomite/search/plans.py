@@ -190,7 +190,8 @@ class Between(Plan):
         found = []
         for number in numbers:
             value = values[number]
-            for one in value or (None,) if type(value) is tuple else (value,):
+            elements = value if type(value) is tuple else (value,)
+            for one in elements or (None,):  # an empty array costs a step, too
                 if self.run.is_due(4):
                     yield
                 if one is not None and low <= one <= high:

@@ -49,9 +49,9 @@ class Listener:
     unread: Unread | None = field(default=None, kw_only=True)
     spool_max: int = field(default=0, kw_only=True)
     traffic: Traffic = field(factory=Traffic, kw_only=True)
-    keepalive_s: Callable[[], int] = field(kw_only=True, default=lambda: 0)
+    keepalive_s: Callable[[], int] = field(kw_only=True)
     """After how many seconds of silence the system asks whether the other side is there; 0: never."""
-    on_no_room: Callable[[], None] = field(kw_only=True, default=lambda: None)
+    on_no_room: Callable[[], None] = field(kw_only=True)
     """Called when a connection must wait, because the system has no descriptor or memory for it."""
     fd: int = -1
     _keeps_s: int = -1

@@ -137,10 +137,8 @@ class Session:
         """Tell the native core its modes."""
         state = self.state
         tracking, table = state.tracking, self.server.tracking
-        client.is_watching, client.is_queueing = (
-            self.connection.lanes.is_watching,
-            state.transaction is not None,
-        )
+        client.is_watching = self.connection.lanes.is_watching
+        client.is_queueing = state.transaction is not None
         client.has_written_abroad = bool(state.written_abroad)
         client.is_subscribed, client.is_tracking = bool(state.modes & SUBSCRIBED), tracking is not None
         client.remember = (

@@ -57,7 +57,7 @@ from trio_dynomite.data.sizes import LARGE_BYTES, size_of, weight_of_any
 from trio_dynomite.data.splices import differences, splices_size
 from trio_dynomite.data.stamp import CLOCKS_MS, NODE_BITS, TICK, HybridClock, expiry_at, milliseconds, pack
 from trio_dynomite.data.stream import STREAM
-from trio_dynomite.errors import CommandError
+from trio_dynomite.errors import CommandError, WrongTypeError
 from trio_dynomite.native.usage import Usage
 from trio_dynomite.storage.copies import copied
 from trio_dynomite.storage.expiry import FIELDS_A_SLICE, expire_key, strip
@@ -204,7 +204,7 @@ class StoreKeyspace(Reads):
         if record[1] is not wanted and record[1] != wanted:
             if self._live(key) is None:
                 return None
-            raise CommandError(WRONG_TYPE)
+            raise WrongTypeError(WRONG_TYPE)
         body = record[4]
         if self.accesses is not None:
             self.accesses.note_read(slot, key)
@@ -460,7 +460,7 @@ class StoreKeyspace(Reads):
                 self.put(key, b"%d" % delta)
                 return delta
         elif type(record[VALUE]) is str:
-            raise CommandError(WRONG_TYPE)
+            raise WrongTypeError(WRONG_TYPE)
         elif record[VALUE] is not None and not is_counted(record[COUNTS]):
             integer_argument(text(record))
         number = total(record) + delta

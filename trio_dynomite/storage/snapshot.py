@@ -147,10 +147,8 @@ class _Writer:
             yield piece
         piece = b"".join([self._take(key, copies) for key in unsaved.union(large, store.written or ())])
         flush_stamps, horizons = list(store.flush_stamps), list(store.horizons)
-        store.watched.unsaved, self.facts = (
-            None,
-            {**facts_of(store), "unsettled": store.metadata.uncommitted()},
-        )
+        store.watched.unsaved = None
+        self.facts = {**facts_of(store), "unsettled": store.metadata.uncommitted()}
         yield piece
         while copies:
             key, steps = copies.popitem()

@@ -19,7 +19,7 @@ from pathlib import Path
 from typing import Any, ClassVar
 
 import trio
-from attrs import define, evolve
+from attrs import define, evolve, field
 
 from trio_dynomite.errors import ConfigError, ConfigProblem, ForeignSnapshotError, SnapshotError
 from trio_dynomite.storage import snapshot
@@ -52,7 +52,7 @@ class Snapshotter(Saver):
     folder: Path
     node: str
     partitioner: str
-    is_catching_up: Callable[[], bool] = lambda: False
+    is_catching_up: Callable[[], bool] = field(kw_only=True)
     _is_last: bool = False
     _has_damaged: bool = True
     _size: int = 0

@@ -309,6 +309,14 @@ class Store(Listing):
         and `then` is called in a later turn. `uses` is only read if a record has its elements on disk."""
         return True
 
+    def when_readable(self, keys: Iterable[bytes], then: Callable[[], None]) -> bool:
+        """Like `when_here`, but a disk is read within the turn. Only a storage server must be waited for."""
+        return True
+
+    def why_unreadable(self, keys: Iterable[bytes]) -> str | None:
+        """Return the error for the first of these keys that this turn cannot read, if any."""
+        return None
+
     def is_lost(self, key: bytes) -> bool:
         """Whether the server may have evicted a fetched key or a part of it, and no write has followed."""
         return False
@@ -352,6 +360,10 @@ class Store(Listing):
 
     def slots_at_once(self, most: int) -> int:
         """How many of `most` slots to read together."""
+        return most
+
+    def keys_at_once(self, most: int) -> int:
+        """How many keys of an open slot to use in one turn, if `most` would be enough work."""
         return most
 
     def is_huge(self, slot: int) -> bool:

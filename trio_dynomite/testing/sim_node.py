@@ -191,6 +191,7 @@ class SimNode:
             self.settings,
             self.alias or self.name,
             self._now(),
+            read_mono_s=lambda: self._now()[1],
             run_id=run_id,
             rng=random.Random(simulation.rng.random()),
             log=simulation.note(self.name),
@@ -207,7 +208,6 @@ class SimNode:
         self.coordinator.cluster.identity.durable_nodes = (
             self.settings.durable_nodes | self._listed_with_storage()
         )
-        self.coordinator.read_mono_s = lambda: self._now()[1]
         self.front.scripts.clock = count(step=_SCRIPT_LOOK_S).__next__
         self.front.scripts.quick_clock = lambda: 0.0  # commands take no time here
         self.connections, self._invariants = {}, Invariants(self.coordinator, IndexChecks(self.front.indexes))
@@ -364,11 +364,9 @@ class SimNode:
 
     def work(self, seconds: float) -> None:
         """Let events wait while this run computes for so long. Its beacon tells the peers."""
-        timeline, beacon, run_number = (
-            self.simulation.timeline,
-            self.coordinator.roster.busy.beacon,
-            self.run_number,
-        )
+        timeline = self.simulation.timeline
+        beacon = self.coordinator.roster.busy.beacon
+        run_number = self.run_number
         data, addresses = self.raw.gossip.gossip.busy_datagram()
 
         def look() -> None:

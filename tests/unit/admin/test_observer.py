@@ -118,6 +118,7 @@ def test_snapshots_that_fail_are_late_or_were_damaged_are_problems(tmp_path: Pat
     node = simulation.nodes[B]
     (tmp_path / DAMAGED).touch()
     node.front.snapshots = saver = Snapshotter(
+        is_catching_up=lambda: False,
         store=node.coordinator.store,
         folder=tmp_path,
         node=B,

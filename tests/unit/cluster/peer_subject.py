@@ -7,6 +7,7 @@ from typing import Any
 from attrs import define, field
 
 from tests.serving import serve_at_once
+from tests.unit.coordinator.alone import build_alone
 from trio_dynomite.cluster.connections.incoming import Incoming
 from trio_dynomite.cluster.connections.outgoing import Outgoing
 from trio_dynomite.cluster.links.link import Link
@@ -15,7 +16,6 @@ from trio_dynomite.commands.table import lookup
 from trio_dynomite.config.settings import Settings
 from trio_dynomite.coordinator.coordinator import Coordinator
 from trio_dynomite.model import Level
-from trio_dynomite.node.coordinator_factory import build_coordinator
 from trio_dynomite.protocol.frames import FrameReader
 from trio_dynomite.testing.client import Client
 from trio_dynomite.testing.layouts import layout
@@ -159,8 +159,8 @@ def make_pair(settings: Settings | None = None, other: Settings | None = None) -
 
     pair = Pair(
         {
-            A: build_coordinator(settings, A, EPOCH_MS, log, Random(1)),
-            B: build_coordinator(other or settings, B, EPOCH_MS, log, Random(2)),
+            A: build_alone(settings, A, EPOCH_MS, log, Random(1)),
+            B: build_alone(other or settings, B, EPOCH_MS, log, Random(2)),
         },
         notes,
     )

@@ -8,10 +8,10 @@ from attrs import define
 
 from tests.engines import MakeStore
 from tests.serving import serve_at_once
+from tests.unit.coordinator.alone import build_alone
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.coordinator.coordinator import Coordinator
 from trio_dynomite.model import Level
-from trio_dynomite.node.coordinator_factory import build_coordinator
 from trio_dynomite.storage.memory import NativeStore
 from trio_dynomite.testing.client import Client
 from trio_dynomite.testing.layouts import layout
@@ -56,7 +56,7 @@ def decoded(reply: bytes) -> Any:
 
 def lone_node(partitioner: str = "slots", make_store: MakeStore = NativeStore) -> Lone:
     """A node that serves."""
-    coordinator = build_coordinator(
+    coordinator = build_alone(
         layout([1], partitioner=partitioner),
         "d1r1n1",
         EPOCH_MS,

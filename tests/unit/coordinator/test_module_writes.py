@@ -11,13 +11,13 @@ import pytest
 
 from tests.servers import connected, started
 from tests.serving import serve_at_once
+from tests.unit.coordinator.alone import build_alone
 from tests.unit.coordinator.lone_node import Lone, decoded
 from tests.unit.storage.redis.sync_connection import SyncConnection
 from trio_dynomite.commands.module_specs import specs_of
 from trio_dynomite.commands.table import learn, lookup
 from trio_dynomite.data.record import EXPIRES, VALUE, Record
 from trio_dynomite.model import Level
-from trio_dynomite.node.coordinator_factory import build_coordinator
 from trio_dynomite.storage.redis.driver import RedisDriver
 from trio_dynomite.storage.redis.library import load_step
 from trio_dynomite.storage.remote.listed import ListedStore
@@ -82,7 +82,7 @@ class Node:
             return store
 
         log = lambda event, **facts: None  # noqa: E731
-        self.coordinator = build_coordinator(layout([1]), "d1r1n1", EPOCH_MS, log, Random(1), make_store)
+        self.coordinator = build_alone(layout([1]), "d1r1n1", EPOCH_MS, log, Random(1), make_store)
         self.lone = Lone(self.coordinator)
         self.store = self.coordinator.keyspace.store
         assert isinstance(self.store, ListedStore)

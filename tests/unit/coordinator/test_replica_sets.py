@@ -7,12 +7,12 @@ from attrs import define, field
 
 from tests.serving import serve_at_once
 from tests.unit.cluster.peer_subject import open_link
+from tests.unit.coordinator.alone import build_alone
 from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.cluster.liveness.presence import Liveness
 from trio_dynomite.coordinator.coordinator import Coordinator
 from trio_dynomite.coordinator.routing.levels import UNREACHABLE, VERIFIED
 from trio_dynomite.model import Level, NodeState
-from trio_dynomite.node.coordinator_factory import build_coordinator
 from trio_dynomite.protocol.messages import Accepts, Report
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.sim_node import EPOCH_MS
@@ -41,7 +41,7 @@ class Cluster:
     racks: tuple[list[int], ...] = ([1, 1, 1],)
 
     def __attrs_post_init__(self) -> None:
-        self.coordinator = build_coordinator(
+        self.coordinator = build_alone(
             layout(*self.racks), ME, EPOCH_MS, lambda event, **facts: None, Random(1)
         )
         self.coordinator.begin(EPOCH_MS, 100.0)

@@ -25,7 +25,7 @@ class Node:
             lambda: self.done.append("beat"),
             lambda: self.beat_due_s,
             self.set_alarm,
-            self.was_late,
+            on_late=self.was_late,
         )
 
     def set_alarm(self, when_s: float) -> None:

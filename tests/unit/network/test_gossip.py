@@ -42,7 +42,9 @@ class Node:
         self.task = GossipTask(endpoint, self.hub, listen, port, lambda step: step())
         self.alarm = Alarm(self.hub)
         due_s = partial(getattr, endpoint, "due_s")
-        self.ticker = Ticker(endpoint.tick, due_s, endpoint.tick, due_s, self.alarm.set)
+        self.ticker = Ticker(
+            endpoint.tick, due_s, endpoint.tick, due_s, self.alarm.set, on_late=lambda late_s: None
+        )
         self.hub.on_wait = self.ticker.look
 
     def _end(self) -> None:

@@ -151,7 +151,13 @@ def make_subject(
     )
     settings = evolve(layout(partitioner=partitioner), timeouts=Timeouts(), repair=Repair(), nodes=nodes)
     raw = assemble(
-        settings, "n1", (NOW_MS, 100.0), run_id="ab" * 20, rng=Random(1), log=lambda event, **facts: None
+        settings,
+        "n1",
+        (NOW_MS, 100.0),
+        read_mono_s=lambda: 0.0,
+        run_id="ab" * 20,
+        rng=Random(1),
+        log=lambda event, **facts: None,
     )
     coordinator, server = raw.coordinator, raw.server
     raw.begin(NOW_MS, 100.0)

@@ -58,7 +58,14 @@ def test_tcp_keepalive_is_set_on_client_sockets(
     taken: list[socket.socket] = []
     (port,) = hold_ports(1)
     hub = Hub(lambda: None, lambda: None)
-    listener = Listener(hub, "127.0.0.1", port, lambda channel, address: taken.append(channel.sock))
+    listener = Listener(
+        hub,
+        "127.0.0.1",
+        port,
+        lambda channel, address: taken.append(channel.sock),
+        keepalive_s=lambda: 0,
+        on_no_room=pytest.fail,
+    )
     listener.keepalive_s = lambda: seconds
     listener.open()
     try:

@@ -16,6 +16,7 @@ def subject(tmp_path: Path) -> Subject:
     subject = make_subject(hosts=("127.0.0.1",), racks=("r1",))
     store = subject.coordinator.keyspace.store
     subject.server.snapshots = Snapshotter(
+        is_catching_up=lambda: False,
         store=store,
         folder=tmp_path,
         node="n1",

@@ -66,7 +66,6 @@ class TestSlowLog:
         )
         assert client("CONFIG", "GET", "slowlog-log-slower-than")[1] == b"0"
 
-
     @pytest.mark.parametrize("count", ["x", "-2"])
     def test_slowlog_get_refuses_invalid_counts(self, client: Client, count: str) -> None:
         assert client.error("SLOWLOG", "GET", count) == "ERR count should be greater than or equal to -1"

@@ -3,6 +3,7 @@
 import os
 import tempfile
 from collections.abc import Iterator
+from functools import partial
 from itertools import count
 from pathlib import Path
 from unittest.mock import Mock
@@ -17,6 +18,8 @@ from trio_dynomite.storage.rocksdb.backups import Backups
 from trio_dynomite.storage.rocksdb.store import open_store
 
 MEMORY = Path("/dev/shm")
+
+backups_of = partial(Backups, is_complete=lambda: True, ids=lambda: (0,))
 
 
 @pytest.fixture(params=["beside", "on another file system"])
@@ -35,7 +38,7 @@ async def test_backup_has_committed_data_and_leaves_no_temporary_files(tmp_path:
     for number in range(3):
         store.put(7, b"key", number + 1, b"%d" % number, 0)
         store.commit()
-        backups = Backups(store=store, folder=folder, kept=2, turn=lambda act: act(), log=print)
+        backups = backups_of(store=store, folder=folder, kept=2, turn=lambda act: act(), log=print)
         await backups.make(number)
     store.close()
 
@@ -52,7 +55,7 @@ async def test_last_backup_ignores_other_directory_entries(tmp_path: Path) -> No
     for name in (*others, "20990101T000000.000Z"):  # by a clock that was ahead
         (folder / name).mkdir(parents=True)
     store = open_store(str(tmp_path / "node"), lambda key: 7, "slots")
-    backups = Backups(store=store, folder=folder, kept=1, turn=print, log=print)
+    backups = backups_of(store=store, folder=folder, kept=1, turn=print, log=print)
     made = Path((await backups.make(1000))["path"])
     store.close()
 
@@ -63,13 +66,15 @@ async def test_last_backup_ignores_other_directory_entries(tmp_path: Path) -> No
 def test_age_of_a_backup_is_taken_from_its_directory_name(tmp_path: Path) -> None:
     (tmp_path / "backups" / "19700101T000001.234Z").mkdir(parents=True)
     store = open_store(str(tmp_path / "node"), lambda key: 7, "slots")
-    assert Backups(store=store, folder=tmp_path / "backups", kept=1, turn=print, log=print).saved_ms == 1234
+    assert (
+        backups_of(store=store, folder=tmp_path / "backups", kept=1, turn=print, log=print).saved_ms == 1234
+    )
     store.close()
 
 
 def test_backup_is_overdue_only_if_there_is_an_old_one(tmp_path: Path) -> None:
     store = open_store(str(tmp_path / "node"), lambda key: 7, "slots")
-    backups = Backups(store=store, folder=tmp_path / "none", kept=2, max_age_s=10, turn=print, log=print)
+    backups = backups_of(store=store, folder=tmp_path / "none", kept=2, max_age_s=10, turn=print, log=print)
     assert not backups.is_overdue(60_000, 0)
     backups.saved_ms = 1000
     assert [backups.is_overdue(now_ms, now_ms) for now_ms in (11_000, 11_001)] == [False, True]
@@ -80,7 +85,7 @@ def test_backup_is_overdue_only_if_there_is_an_old_one(tmp_path: Path) -> None:
 
 async def test_backup_of_damaged_data_fails_and_keeps_the_older_backups(tmp_path: Path, folder: Path) -> None:
     store = open_store(str(tmp_path / "node"), lambda key: 7, "slots")
-    backups = Backups(store=store, folder=folder, kept=1, turn=print, log=print)
+    backups = backups_of(store=store, folder=folder, kept=1, turn=print, log=print)
     await backups.make(0)
     good, store.health.damage = backups_in(folder), "Corruption"
     with pytest.raises(UnreadableError, match="is damaged"):
@@ -93,7 +98,7 @@ async def test_backup_of_a_node_with_incomplete_data_keeps_the_older_backups(
     tmp_path: Path, folder: Path
 ) -> None:
     store = open_store(str(tmp_path / "node"), lambda key: 7, "slots")
-    backups = Backups(store=store, folder=folder, kept=1, turn=print, log=print)
+    backups = backups_of(store=store, folder=folder, kept=1, turn=print, log=print)
     await backups.make(0)
     backups.is_complete = lambda: False
     await backups.make(1)
@@ -106,7 +111,7 @@ async def test_empty_backups_replace_none_with_keys_and_are_not_taken_silently(
 ) -> None:
     store, folder = open_store(str(tmp_path / "node"), lambda key: 7, "slots"), tmp_path / "backups"
     monkeypatch.setattr(type(store), "key_count", Mock(side_effect=[9, 8, 0, 0, 0]))
-    backups = Backups(store=store, folder=folder, kept=2, turn=print, log=Mock())
+    backups = backups_of(store=store, folder=folder, kept=2, turn=print, log=Mock())
     for _ in range(5):
         await backups.take()
     store.close()
@@ -132,7 +137,7 @@ async def test_backup_rotation_deletes_only_backups_of_the_same_data(
     tmp_path: Path, ids: set[int], stays: bool, has_ids: bool
 ) -> None:
     store, folder = open_store(str(tmp_path / "node"), lambda key: 7, "slots"), tmp_path / "backups"
-    backups = Backups(store=store, folder=folder, kept=1, turn=print, log=print)
+    backups = backups_of(store=store, folder=folder, kept=1, turn=print, log=print)
     former = Path((await backups.make(0))["path"])
     if not has_ids:
         (former / "ids").unlink()
@@ -147,7 +152,7 @@ async def test_backup_rotation_deletes_only_backups_of_the_same_data(
 
 def test_a_backup_is_due_once_in_each_interval_if_the_node_has_its_data(tmp_path: Path) -> None:
     store = open_store(str(tmp_path / "node"), lambda key: 7, "slots")
-    backups = Backups(store=store, folder=tmp_path / "none", kept=2, every_s=100, turn=print, log=print)
+    backups = backups_of(store=store, folder=tmp_path / "none", kept=2, every_s=100, turn=print, log=print)
     assert backups.is_due(150_000)
     assert [backups.is_overdue(now_ms, 0) for now_ms in (260_000, 260_001)] == [False, True]
     backups.saved_ms = 150_000
@@ -181,7 +186,7 @@ async def test_backup_flushes_all_memtables_before_its_checkpoint_despite_busy_w
 
     store.disk.database = Mock(wraps=database, flush=flush)
     monkeypatch.setattr("trio_dynomite.storage.rocksdb.backups.Checkpoint", checkpoint)
-    await Backups(store=store, folder=tmp_path / "backups", kept=1, turn=print, log=print).make(1)
+    await backups_of(store=store, folder=tmp_path / "backups", kept=1, turn=print, log=print).make(1)
     store.recover(0.0)
 
     assert (unflushed, len(released), store.is_congested) == ([0], 1, False)

@@ -30,6 +30,7 @@ def snapshotter(
         act()
 
     made = Snapshotter(
+        is_catching_up=lambda: False,
         store=small(),
         folder=folder,
         node="n1",

@@ -218,10 +218,8 @@ def _items(
     store, clock = MemoryStore(backups[0].store.slot_of), HybridClock(1)
     clock.advance(now_ms)
     keyspace = StoreKeyspace(store, clock, origin=clock.next(), effects=None, rng=Random())
-    committed, snapshots = (
-        defaultdict[int, list[Effect]](list),
-        [*filter(None, [one.snapshot for one in backups])],
-    )
+    committed = defaultdict[int, list[Effect]](list)
+    snapshots = [*filter(None, [one.snapshot for one in backups])]
     for origin, effect in effects_in(commit_logs):
         committed[effect[1]].append((origin, effect))
     for slot in slots:

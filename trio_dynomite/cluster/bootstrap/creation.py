@@ -25,10 +25,8 @@ from trio_dynomite.protocol.calls import AskFounder, Founder
 
 EXISTS = "the cluster exists"
 """How the refusal begins if a node has data."""
-FORBIDDEN, INCOMPLETE = (
-    "it has no data, but",
-    "it has no data, and a new cluster needs all its nodes and seeds",
-)
+FORBIDDEN = "it has no data, but"
+INCOMPLETE = "it has no data, and a new cluster needs all its nodes and seeds"
 """How an obstacle begins."""
 CREATED = "it has created the cluster"
 FORMER_SEEDS = "if a seed has left the cluster, delete it from cluster.seeds"

@@ -61,10 +61,8 @@ class Handshake:
         settings, node = self.roster.settings, self.roster.node
         who = PROTOCOL, settings.cluster, settings.fingerprint, node.name, node.datacenter, node.rack
         member = encode_member(self.members.table.own)
-        identity, takeover = (
-            self.claim(callee=peer.name),
-            self._homing.number if self._homing.taken_from else 0,
-        )
+        identity = self.claim(callee=peer.name)
+        takeover = self._homing.number if self._homing.taken_from else 0
         return Hello(*who, member=member, identity=identity, takeover=takeover, **asdict(report))
 
     def why_not_welcome(self, peer: Peer, welcome: Welcome, claim: Claim) -> str | None:

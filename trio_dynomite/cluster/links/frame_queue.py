@@ -242,8 +242,7 @@ class FrameQueue:
             if message is None or not (self._frames[0].is_here and self._may_write(message)):
                 return
             # They may have left the cache again, and a turn cannot wait for a server. Only requests can.
-            must_be_here = store.capabilities.is_remote and not isinstance(message, Groups)
-            if must_be_here and not store.when_here(self._keys_of(message), self._woken):
+            if not (isinstance(message, Groups) or store.when_readable(self._keys_of(message), self._woken)):
                 self._awaits_store = True
                 return
             self._heartbeats -= isinstance(message, Report)

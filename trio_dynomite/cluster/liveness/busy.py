@@ -43,11 +43,11 @@ class BusyNodes:
     acceptors: Collection[Acceptor]
     settings: RosterSettings
     beacon: Beacon = field(init=False)
-    on_busy: Callable[[list[str]], None] = lambda names: None
+    on_busy: Callable[[list[str]], None] = field(init=False)
     """Called with the peers that must hear by datagram what the others hear on their links."""
     on_tick: Callable[[], None] = lambda: None
     """Lets the driver of the beacon give it new datagrams."""
-    on_heard: Callable[[str], None] = lambda name: None
+    on_heard: Callable[[str], None] = field(init=False)
     """Called with a peer that has said so by datagram."""
     long_work: list[Callable[[], bool]] = field(factory=list)
     """Each tells whether some work advances that takes many turns, and that requests may wait for."""

@@ -70,7 +70,7 @@ class Neighbours[P: Contact]:
     """The roster's."""
     settings: RosterSettings
     turn: Turn
-    on_woken: Callable[[P], None] = lambda peer: None
+    on_woken: Callable[[P], None] = field(init=False)
     holders: list[Callable[[], None]] = field(factory=list)
     """Called before links may close. They `use` the peers on whose links something waits silently."""
     awake: dict[P, None] = field(factory=dict)

@@ -84,7 +84,7 @@ class OwnState:
     @property
     def rank(self) -> int:
         """As in `Peer`."""
-        return self.handicap | Condition.COPIES * self.is_copying
+        return self.handicap | Condition.COPIES if self.is_copying else self.handicap
 
     @property
     def _conditions(self) -> int:

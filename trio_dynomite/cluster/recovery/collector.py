@@ -38,7 +38,7 @@ class Collector:
     """Number of records and elements that were removed."""
     is_hurried: bool = False
     """Whether memory is limited, so that the removal goes on in every turn, not only in ticks."""
-    on_emptied: Callable[[bytes, int], None] = lambda key, horizon: None
+    on_emptied: Callable[[bytes, int], None] = field(init=False)
     """Called with each `Emptied` collection. Its primary ends the expiry time, for the next round."""
     _goes_on: bool = False
     _slots: deque[tuple[int, int]] = field(factory=deque)

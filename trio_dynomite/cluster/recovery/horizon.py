@@ -50,7 +50,7 @@ class Horizons:
     collector: Collector
     keep: Callable[[], None]
     """Stores the latecomers."""
-    on_partial: Callable[[], None] = lambda: None
+    on_partial: Callable[[], None] = field(init=False)
     """Called when a peer announces or sends a partial horizon."""
     _until: dict[str, int] = field(factory=dict)
 

@@ -171,11 +171,9 @@ class Sync:
         if self.view_number not in (None, page.view_number):
             self._fail()
             return
-        self.view_number, self.primaries, self.ring_digest = (
-            page.view_number,
-            page.primaries,
-            page.ring_digest,
-        )
+        self.view_number = page.view_number
+        self.primaries = page.primaries
+        self.ring_digest = page.ring_digest
         self.horizons.hear(page.latecomers)
         self.roster.revoked.add(self.roster.node.id, page.revoked, self.roster.turn.mono_s)
         if page.withheld:  # during a change of the ring, the peer names those of all its replica sets

@@ -221,12 +221,10 @@ class Handoff:
                 self._is_due = True
                 return
             self.repairing.horizons.clear(slot)
-            if store.capabilities.is_remote:  # its slots are open for one turn only
-                keys = [key for key, _ in store.walk(slot)]
-            else:
-                self._keys = self._keys or store.keys(slot)
-                keys = list(islice(self._keys, budget))
-            if self._keys is None or len(keys) < budget:
+            self._keys = self._keys or store.keys(slot)
+            most = store.keys_at_once(budget)
+            keys = list(islice(self._keys, most))
+            if len(keys) < most:
                 self._keys = None
                 self._leaving.pop()
             for key in keys:

@@ -73,15 +73,15 @@ class Conflicts:
     count: int = 0
     far_key: bytes | None = None
     """The key of the last one, if the other write was another datacenter's."""
-    is_taken: Callable[[bytes], bool] = lambda key: False
+    is_taken: Callable[[bytes], bool] = field(init=False)
     """Whether a former home rolls its writes of a key back."""
     is_unresolved: Callable[[bytes], bool] = lambda key: False
     """Whether this node's last write of a key was not acknowledged, and may be rolled back."""
-    are_in_order: Callable[[int], bool] = lambda node: False
+    are_in_order: Callable[[int], bool] = field(kw_only=True)
     """Whether this node and the one with this id cannot have acknowledged concurrent writes."""
-    had_minority: Callable[[int], bool] = lambda node: True
+    had_minority: Callable[[int], bool] = field(kw_only=True)
     """Whether this node or the one with this id has `Condition.WAS_ALONE`."""
-    keep: Callable[[], None] = lambda: None
+    keep: Callable[[], None] = field(kw_only=True)
     """Called when `stored` has changed."""
     _apart: dict[int, tuple[int, int | None]] = field(factory=dict)
     """By node id: the milliseconds from and until which it was last disconnected; None: it still is."""

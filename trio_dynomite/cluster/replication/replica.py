@@ -26,6 +26,7 @@ from trio_dynomite.data.record import ABSENT, COUNTS, Record, tombstone
 from trio_dynomite.data.sizes import is_divisible, weight_of_any
 from trio_dynomite.data.stamp import NODE_BITS, NODE_MASK, milliseconds
 from trio_dynomite.errors import UnreadableError
+from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.protocol.messages import Deltas, Gap
 from trio_dynomite.topology.divided import holders_beside
 
@@ -164,7 +165,7 @@ class Replica:
     def is_large(self, key: bytes) -> bool:
         """Whether a key has a collection so large that a part should be sent instead of the whole."""
         store = self.store
-        if store.capabilities.is_remote:
+        if not self.own.abilities & Ability.PARTS:
             return False
         body = store.get(store.slot_of(key), key)[COUNTS]
         return isinstance(body, Cells) and body.live > _LARGE

@@ -14,7 +14,7 @@ from trio_dynomite.commands.json.text import check_depth, decoded, parsed, print
 from trio_dynomite.commands.json.trees import TREES
 from trio_dynomite.commands.keyspace import Keyspace
 from trio_dynomite.commands.numeric import parse_int64
-from trio_dynomite.errors import CommandError
+from trio_dynomite.errors import CommandError, WrongTypeError
 from trio_dynomite.protocol.replies import NULL, array
 
 NO_KEY = "ERR could not perform this operation on a key that doesn't exist"
@@ -146,10 +146,8 @@ def stored_text(ks: Keyspace, key: bytes) -> bytes | None:
     """Return the document at `key`, or None. Raises CommandError, with RedisJSON's text for another type."""
     try:
         return DOCUMENT.get(ks, key)
-    except CommandError as error:
-        if str(error).startswith("WRONGTYPE"):
-            raise CommandError(OTHER_TYPE) from None
-        raise
+    except WrongTypeError:
+        raise CommandError(OTHER_TYPE) from None
 
 
 def has_document(ks: Keyspace, key: bytes) -> bool:

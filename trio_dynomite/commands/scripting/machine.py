@@ -96,14 +96,14 @@ class Machine:
     """The values of `redis.REDIS_VERSION` and similar constants."""
     seed: int
     """The seed of math.random."""
-    may_run: Callable[[list[bytes]], bool | None] = lambda _: True
+    may_run: Callable[[list[bytes]], bool | None] = field(kw_only=True)
     """Whether the user of the script may run this command; None for an unknown command."""
-    is_futile: Callable[[float], bool] = lambda seconds: False
+    is_futile: Callable[[float], bool] = field(kw_only=True)
     """Whether to stop a script before its time limit, when it has run for these seconds."""
-    quick_clock: Callable[[], float] = lambda: 0.0
+    quick_clock: Callable[[], float] = field(kw_only=True)
     """Like `clock`, but cheap enough to read for each command."""
     make_bridge: MakeBridge | None = None
-    growth: Callable[[], Growth | None] = lambda: None
+    growth: Callable[[], Growth | None] = field(kw_only=True)
     was_stopped: bool = field(init=False, default=False)
     """Whether the last run was stopped: by its time, by its memory, or by a call."""
     _is_overdue: bool = field(init=False, default=False)

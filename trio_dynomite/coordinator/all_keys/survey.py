@@ -60,7 +60,7 @@ class Surveyor:
     counters: Counters
     participant: Participant | None = None
     """None in a cache, which has no locks."""
-    ask_index: Callable[[AskIndex, Answer], None] = lambda asked, answer: answer(None)
+    ask_index: Callable[[AskIndex, Answer], None] = field(init=False)
 
     def scanner(self, asked: Scan) -> Scanner:
         """Begin one step of SCAN."""
@@ -167,7 +167,7 @@ def _counts_ahead(surveyor: Surveyor, slots: range) -> bool:
     """Count some slots that an older version has left on disk without tallies, if one turn is too short for
     all. Return whether it did."""
     store, room, some = surveyor.store, KEYS_A_STEP, list[int]()
-    if not store.is_numbered or not store.capabilities.is_on_disk or store.capabilities.is_remote:
+    if not store.is_numbered or not store.capabilities.is_on_disk:
         return False
     for slot in filter(store.uncounted, slots):
         if room <= 0:

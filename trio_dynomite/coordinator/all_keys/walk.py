@@ -22,7 +22,7 @@ from trio_dynomite.coordinator.replication.quorum import no_list
 from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.calls import Survey
-from trio_dynomite.protocol.replies import OK, error, is_error
+from trio_dynomite.protocol.replies import error, is_error
 from trio_dynomite.storage.contract import SLOTS
 
 if TYPE_CHECKING:
@@ -109,7 +109,7 @@ class Walker:
     surveyor: survey.Surveyor
     groups: GroupSender
     parking: Parking
-    drop_indexes: Callable[[Level, Callable[[bytes], None]], None] = lambda level, done: done(OK)
+    drop_indexes: Callable[[Level, Callable[[bytes], None]], None] = field(init=False)
     """Ends a flush of database 0, as in Redis, and calls back with its reply."""
 
     def serve(self, asked: Survey, answer: survey.Answer) -> None:

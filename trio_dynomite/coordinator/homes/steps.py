@@ -33,7 +33,7 @@ class HomeSteps:
     routing: HomeRouting
     demotion: Demotion
     gate: WriteGate
-    is_drained: Callable[[], bool] = lambda: True
+    is_drained: Callable[[], bool] = field(init=False)
     """Whether the requests that its clients had begun before the move have ended."""
     asked: list[tuple[TakeHomeStep, Reply, float]] = field(factory=list)
     _rereading: tuple[int, Rereading] | None = None

@@ -99,7 +99,7 @@ class Eviction:
     """What the indexes of search take."""
     index_limit: int = 0
     """Bytes for the indexes alone, which count without `limit`; 0: no limit."""
-    look_at_indexes: Callable[[], None] = lambda: None
+    look_at_indexes: Callable[[], None] = field(init=False)
     """Calls `count_indexes`."""
     remote_reads: RemoteReads = field(init=False)
     remote_evictions: RemoteEvictions = field(init=False)

@@ -13,7 +13,7 @@ memory still run, above all deletes.
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from attrs import define
+from attrs import define, field
 
 from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.coordinator.requests.internal_commands import (
@@ -54,7 +54,7 @@ class FullDisk:
     """Number of replies MISCONF."""
     behind_bytes: int = 0
     """Approximate bytes of effects from peers that are not written yet."""
-    on_unstored: Callable[[], None] = lambda: None
+    on_unstored: Callable[[], None] = field(init=False)
     """Called when clients' unsent replies must not leave, because writes are only in memory."""
     _logs_damage_s: float = 0.0
     _logged_failure: str | None = None
@@ -81,7 +81,7 @@ class FullDisk:
         for peer in self.roster.peers.values():
             if peer.link is not None:
                 peer.link.give_up_waiting()
-        if not self.roster.store.capabilities.is_remote:  # there, the gate reports it
+        if self.roster.store.peer_gate is None:  # else the gate reports it
             self._withhold()
 
     def _withhold(self) -> None:

@@ -124,10 +124,8 @@ class Ledger:
 
     def __attrs_post_init__(self) -> None:
         roster = self.post.roster
-        self._term, self._epoch = (
-            Term(self.commit_log.replica_set, roster.own),
-            pack(roster.keyspace.clock.next()),
-        )
+        self._term = Term(self.commit_log.replica_set, roster.own)
+        self._epoch = pack(roster.keyspace.clock.next())
         for effect in self.commit_log.take_over(self._opened):
             lock = self._lock(name := effect[1][2])
             if is_group(name):
@@ -412,7 +410,7 @@ class Ledger:
             roster.turn.soon(partial(answered, None))  # after a crash, nothing would complete this part
         elif (
             is_apply
-            and roster.store.capabilities.is_remote
+            and roster.store.gate is not None
             and replica_set.is_primary
             and _is_only_copy(replica_set)
         ):

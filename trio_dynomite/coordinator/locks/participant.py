@@ -6,7 +6,7 @@ of its calls and from one transaction coordinator to the next. So a call that co
 """
 
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from itertools import zip_longest
 from typing import TYPE_CHECKING
@@ -78,11 +78,8 @@ class Participant:
             answer(None)
             return None
         store, prefix = self.post.roster.store, self.recalls.prefix
-        if not store.capabilities.is_remote:
-            return replica_set
-        records = [*keys_of_all(keys), *[prefix + key for key in keys]]
-        names = [name for name in records if not store.refusal([name])]
-        return replica_set if store.when_here(names, again) else None
+        names = (name for name in _with_locks(keys, prefix) if not store.refusal([name]))
+        return replica_set if store.when_readable(names, again) else None
 
     def _newer_fencing_token(self, call: LockKeys | UnlockKeys) -> bytes | None:
         """Return the fencing token of a lock that is newer than the call."""
@@ -262,3 +259,10 @@ class Participant:
             self._flushes[replica_set] += 1
             self.recalls.recall_many(keys, recalled, recalled)
         return not keys
+
+
+def _with_locks(keys: Sequence[bytes], prefix: bytes) -> Iterator[bytes]:
+    """Yield the names of the records and the locks of some keys, or groups."""
+    yield from keys_of_all(keys)
+    for key in keys:
+        yield prefix + key

@@ -140,7 +140,7 @@ class Recalls:
                 self._cover(name, keys)
             elif self._covers(name, keys):
                 group, *singles = [self.prefix + one for one in (name, *keys)]
-                if store.capabilities.is_remote and not store.when_here([group, *singles], self.follow_ring):
+                if not store.when_readable([group, *singles], self.follow_ring):
                     continue
                 lock = store.get(store.slot_of(group), group)
                 for single in singles:

@@ -123,11 +123,9 @@ class Proposals:
     def _confirmed(self, proposal: Proposal, owners: list[str], answers: dict[str, Progress]) -> None:
         self._is_asking = False
         self.members.table.known_map.note_weights({name: answer.weight for name, answer in answers.items()})
-        ring_digest, peers, epoch = (
-            self.roster.own.ring.digest,
-            self.roster.peers,
-            self.members.cluster_map.epoch,
-        )
+        ring_digest = self.roster.own.ring.digest
+        peers = self.roster.peers
+        epoch = self.members.cluster_map.epoch
         agreeing = {
             name
             for name, answer in answers.items()

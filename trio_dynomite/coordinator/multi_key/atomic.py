@@ -96,7 +96,7 @@ def may_touch(router: Router, spec: CommandSpec, args: list[bytes]) -> str | Non
         is_local = not keys or _are_beside(router, reach, keys)
     failure = STRAYED
     refusal = (
-        (_why_patterns_are_refused(router, spec, args) or _why_not_here(router, keys))
+        (_why_patterns_are_refused(router, spec, args) or router.keyspace.store.why_unreadable(keys))
         if is_local
         else _NOT_LOCAL
     )
@@ -124,22 +124,13 @@ def _are_beside(router: Router, reach: Reach, keys: list[bytes]) -> bool:
     return len(router.table.replica_sets) == 1 or reach.positions.issuperset(map(position_of, keys))
 
 
-def _why_not_here(router: Router, keys: list[bytes]) -> str | None:
-    """Return the error for a key that a storage server has, and that the script has not declared."""
-    store = router.keyspace.store
-    try:
-        for key in keys if store.capabilities.is_remote else ():
-            store.get(store.slot_of(key), key)
-    except CommandError as refusal:
-        return str(refusal)
-    return None
-
-
 def _why_lookups_are_not_here(router: Router, spec: CommandSpec, args: list[bytes]) -> str | None:
-    """Like `_why_not_here`, for what SORT's patterns read. GET reads only for the elements within LIMIT."""
+    """Return the error for what SORT's patterns cannot read. GET reads only for the elements within LIMIT."""
     with suppress(CommandError):  # which the command will say, too
         for lookup in spec.lookups:
-            if (refusal := _why_not_here(router, lookup(router.keyspace, args)[0])) is not None:
+            if (
+                refusal := router.keyspace.store.why_unreadable(lookup(router.keyspace, args)[0])
+            ) is not None:
                 return refusal
     return None
 

@@ -101,10 +101,11 @@ class Gather(Request):
 
     def _is_here(self) -> bool:
         """Whether our own records of the keys are in memory; if not, it goes on when they are."""
-        if self.rounds > _ROUNDS and not self.router.keyspace.store.capabilities.is_remote:
-            return True  # the last few are read within the turn, since each wait could bring new ones
+        store = self.router.keyspace.store
+        # The last few are read within the turn if possible, since each wait could bring new ones.
+        when_here = store.when_readable if self.rounds > _ROUNDS else store.when_here
         own = [key for key in self.asked if key not in self.guests]
-        return self.failure is not None or self.router.keyspace.store.when_here(own, self._go_on)
+        return self.failure is not None or when_here(own, self._go_on)
 
     def _fetch(self, keys: list[bytes]) -> None:
         groups: dict[ReplicaSet, list[bytes]] = {}

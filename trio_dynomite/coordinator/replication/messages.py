@@ -183,11 +183,9 @@ class HeldMessages:
     ) -> Iterator[list[Message]]:
         """Run writes whose effects go to `batch`. If wanted, collect their messages for the caller."""
         gathered: list[Message] = []
-        self._gathered, self._gathers_events, self._batch = (
-            gathered if is_wanted else None,
-            with_events,
-            batch,
-        )
+        self._gathered = gathered if is_wanted else None
+        self._gathers_events = with_events
+        self._batch = batch
         try:
             yield gathered
         finally:
@@ -225,10 +223,8 @@ class HeldMessages:
             self.outlet.spread(event)
 
     def _hold(self, replica_set: ReplicaSet, batch: Batch, message: Message) -> None:
-        last, own = (
-            replica_set.direct if replica_set.direct.effects else batch,
-            self._batch or replica_set.batch,
-        )
+        last = replica_set.direct if replica_set.direct.effects else batch
+        own = self._batch or replica_set.batch
         last.is_urgent = True
         before = self.waiting[-1] if self.waiting else None
         if (

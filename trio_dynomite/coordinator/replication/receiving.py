@@ -7,7 +7,7 @@ counts for a quorum only if no other primary can have acted since. That fences a
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
-from attrs import define
+from attrs import define, field
 
 from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.cluster.replication.batch import non_quorum_keys
@@ -37,7 +37,7 @@ class Receiver:
     """None in a plain cache, which gets no quorum frames."""
     takes: Callable[[int], bool]
     """Whether to accept this many more bytes although storage cannot write them."""
-    on_replies: Callable[[Peer, dict[int, bytes]], None] = lambda primary, parts: None
+    on_replies: Callable[[Peer, dict[int, bytes]], None] = field(init=False)
     """Called with the reply records of a quorum frame that this node will acknowledge once it is stored."""
 
     def counts(self, view_number: int, effects: Flat) -> bool:

@@ -88,10 +88,8 @@ class Sender:
     def _send_batches(self, replica_set: ReplicaSet) -> None:
         batch, direct = replica_set.batch, replica_set.direct
         if batch.effects:
-            replica_set.batch, replica_set.sent = (
-                Batch([] if replica_set.native is None else self.native_effects()),
-                batch,
-            )
+            replica_set.batch = Batch([] if replica_set.native is None else self.native_effects())
+            replica_set.sent = batch
             if replica_set.native is not None:
                 replica_set.native.sent()
             self._replicate(replica_set, batch)

@@ -100,7 +100,7 @@ class Acknowledgements:
     disks: Disks
     waiting: dict[object, Waiting] = field(factory=dict)
     """By client. One that is removed gets no answer."""
-    on_primary_failed: Callable[[], None] = lambda: None
+    on_primary_failed: Callable[[], None] = field(init=False)
     """Called when the link to a primary is lost."""
 
     def __attrs_post_init__(self) -> None:

@@ -32,9 +32,7 @@ class WrittenKeys:
     must enter the keys that it needs in `Store.watched`."""
     on_own: Callable[[Waiter, list[bytes]], None] | None = None
     """Called immediately with the keys that a held request has written, and who gets its reply."""
-    on_flushed: Callable[[], None] = lambda: None
-    """Called at the end of a turn in which slots were flushed."""
-    evicted: Callable[[], int] = lambda: 0
+    evicted: Callable[[], int] = field(kw_only=True)
     """Returns the number of evicted keys."""
     _others: int = 0
     """Counts the writes that a request can cause although they are not its own."""
@@ -112,7 +110,6 @@ class WrittenKeys:
         if store.was_flushed:
             store.was_flushed = False
             blocking.wake(list(blocking.room.queues))
-            self.on_flushed()
         unsaved, recount, indexes = store.watched.unsaved, store.watched.recount, store.watched.indexes
         if unsaved is not None and written:
             unsaved.update(written)

@@ -170,10 +170,8 @@ class PassthroughSession(Session):
         if spec.write:
             is_ours = replica_set.is_ready and not replica_set.acks[self.connection.write_level]
             if not replica_set.is_alone:
-                is_ours, replicated = (
-                    is_ours and not builds(spec, args),
-                    (Replicated(0, replica_set, spec, args),),
-                )
+                is_ours = is_ours and not builds(spec, args)
+                replicated = (Replicated(0, replica_set, spec, args),)
         else:
             is_ours = replica_set.serves
         if not is_ours or not self._may_pass or len(self.connection.queue) > QUEUE_MAX:

@@ -66,11 +66,9 @@ class MemcachedSession:
     def describe(self, client: Client) -> None:
         """Tell the native core the options of its requests."""
         connection = self.connection
-        client.read_level, client.write_level, client.resp = (
-            connection.read_level,
-            connection.write_level,
-            connection.resp,
-        )
+        client.read_level = connection.read_level
+        client.write_level = connection.write_level
+        client.resp = connection.resp
         client.has_written_abroad = bool(self.state.written_abroad)
         client.item_max, client.spoken = b"%d" % self.service.item_max, spoken
 

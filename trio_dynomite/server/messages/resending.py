@@ -84,10 +84,8 @@ class Resending:
         """Send what peers have missed, or give it up."""
         roster = self.roster
         for peer, missed in list(self._missed.items()):
-            has_ended, is_old = (
-                peer.presence.was_refused and not roster.is_called_by(peer),
-                missed.calls[0][1] < old_s,
-            )
+            has_ended = peer.presence.was_refused and not roster.is_called_by(peer)
+            is_old = missed.calls[0][1] < old_s
             if has_ended or is_old or 2 * missed.size > roster.settings.peer_output_max:
                 for made_s, _, call in self._missed.pop(peer).calls:
                     if call.source:

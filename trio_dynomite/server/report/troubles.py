@@ -94,7 +94,7 @@ class Troubles:
     server: Checked
     reasons: dict[str, Callable[[], str]] = field(factory=dict)
     """By kind, the checks of the parts around the server, such as ports and files. "" means no problem."""
-    failing_jobs: Callable[[], str] = lambda: ""
+    failing_jobs: Callable[[], str] = field(init=False)
     """Returns the side jobs that fail."""
     _since: dict[str, float] = field(factory=dict)
     _incidents: dict[str, Incidents] = field(factory=dict)

@@ -6,6 +6,7 @@ at a time. If the server has another version than the one read (another writer, 
 and merged like another replica's record, and the result is written.
 """
 
+import sys
 from collections import deque
 from collections.abc import Callable, Container, Iterable, Sequence
 from functools import partial
@@ -19,6 +20,7 @@ from trio_dynomite.data.merge import merge
 from trio_dynomite.data.record import COUNTS, STAMP, Record, newest, tombstone
 from trio_dynomite.data.stream import StreamBody
 from trio_dynomite.data.uses import Uses
+from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.frames import MISTAKES
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.gate import Gate
@@ -107,6 +109,23 @@ class RemoteStore(Store):
             return True
         self.fetch(keys, then, is_ahead=True)
         return False
+
+    def when_readable(self, keys: Iterable[bytes], then: Callable[[], None]) -> bool:
+        """As in `Store`."""
+        return self.when_here(list(keys), then)
+
+    def why_unreadable(self, keys: Iterable[bytes]) -> str | None:
+        """As in `Store`."""
+        try:
+            for key in keys:
+                self.get(self.slot_of(key), key)
+        except CommandError as refusal:
+            return str(refusal)
+        return None
+
+    def keys_at_once(self, most: int) -> int:
+        """As in `Store`: all, since a slot is open for one turn only."""
+        return sys.maxsize
 
     def fetch(self, keys: Iterable[bytes], then: Callable[[], None], *, is_ahead: bool = False) -> None:
         """Fetch the missing ones of these keys, and call `then` in a later turn."""

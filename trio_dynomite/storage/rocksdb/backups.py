@@ -22,7 +22,7 @@ from pathlib import Path
 from typing import Any, ClassVar
 
 import trio
-from attrs import define
+from attrs import define, field
 from rocksdict import Checkpoint
 
 from trio_dynomite.errors import UnreadableError
@@ -88,9 +88,9 @@ class Series(Saver):
     kept: int
     max_age_s: float = 0.0
     """0: no backup is too old."""
-    is_complete: Callable[[], bool] = lambda: True
+    is_complete: Callable[[], bool] = field(kw_only=True)
     """Whether the node has all its data. Until then, its backups must not replace better ones."""
-    ids: Callable[[], Iterable[int]] = lambda: (0,)
+    ids: Callable[[], Iterable[int]] = field(kw_only=True)
     """As `Identity.ids`."""
     users_from: Path | None = None
     """The node's directory, whose users each backup gets."""

@@ -130,10 +130,8 @@ class DiskEntries:
     ) -> Iterator[int]:
         """Iterate over the ids from `minimum` to `maximum`; None: no limit."""
         first = self._edge(0 if minimum is None else minimum + (not inclusive[0]))
-        lower, upper = (
-            max(first, self._low),
-            self._edge(ID_MAX + 1 if maximum is None else maximum + inclusive[1]),
-        )
+        lower = max(first, self._low)
+        upper = self._edge(ID_MAX + 1 if maximum is None else maximum + inclusive[1])
         is_lowest = lower == self._low and not reverse
         for key, _ in self._area.walk(lower, upper, reverse=reverse):
             if is_lowest:

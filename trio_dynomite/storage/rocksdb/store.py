@@ -77,7 +77,7 @@ class RocksStore(InCore):
     cache_bytes: int = field(default=CACHE_BYTES, kw_only=True)
     """The memory for recently used records."""
     syncs: Syncs = field(factory=Syncs)
-    sync_now: Callable[[], None] = lambda: None
+    sync_now: Callable[[], None] = field(init=False)
     """Syncs all commits, and waits for that (`syncing.py`)."""
     _syncs_in_turn: bool = False
     _has_more: bool = True

@@ -95,11 +95,9 @@ def _sleep(session: Session, args: list[bytes]) -> bytes | None:
         seconds = 0.0
     if not 0 < seconds < 86_400:
         return OK
-    place, server, started_s = (
-        session.connection.stall(),
-        session.server,
-        session.server.coordinator.turn.mono_s,
-    )
+    place = session.connection.stall()
+    server = session.server
+    started_s = session.server.coordinator.turn.mono_s
 
     def wake() -> None:
         server.statistics.tallies.waited(

@@ -52,8 +52,7 @@ class Digest:
                     return None
                 if self._keys is None:
                     self._keys = [key for key, _ in store.scan(self._slot) if not is_hidden(key)]
-                # Records on a server have to be fetched again in a later turn.
-                size = len(self._keys) if store.capabilities.is_remote else left
+                size = store.keys_at_once(left)
                 some = self._keys[-size:]
                 del self._keys[-size:]
                 left = max(left - len(some), 0)
