@@ -70,6 +70,10 @@ class WrongTypeError(CommandError):
     """A key holds another kind of value than the command needs."""
 
 
+class TooMuchToUndoError(CommandError):
+    """A script or transaction changes more stored values than the node can hold until it ends."""
+
+
 class SnapshotError(DynomiteError):
     """A snapshot cannot be read or written; the text says why."""
 

@@ -21,7 +21,8 @@ def fit_to_memory(node: RawNode, name: str) -> None:
         keyspace.string_max = min(keyspace.string_max, max(cap_bytes() // _COPIES, _STRING_LEAST))
     keyspace.copied_max = max(min(cap_bytes(), machine_bytes()) // _COPIES, scripts.memory_max)
     keyspace.reply_max = reply_max()
-    scripts.growth = Growth(keyspace.copied_max, resident_bytes)
+    # What waits for a disk is copied again at the commit. It also counts if it only reuses freed memory.
+    scripts.growth = Growth(keyspace.copied_max, lambda: resident_bytes() + keyspace.store.cached_bytes)
 
 
 def reply_max() -> int:

@@ -1024,6 +1024,7 @@ class LockedKeys(Fields):
     is_full: bool
     """The participant has no memory for writes."""
     copies: list[Copy]
+    """If the call has extents, which 0.5.0 lacks, only its first keys may be locked. The others have none."""
     refusals: dict[bytes, str] = {}
     """The keys that its storage cannot have, with the errors. If there are any, nothing was locked."""
 

@@ -4,6 +4,9 @@ Nobody has seen them: a script runs in one turn, its effects are sent at the end
 wait here. The undo keeps each key's record as it was, and notes what each change of its body has replaced. So
 it costs as much as the writes do, whatever the size of the collections.
 
+The records that it keeps cannot leave memory, and are written again at the end. So it refuses further keys
+once its request has read too much from a disk.
+
 A request that may have to run again has an undo around those of its scripts, which takes theirs over.
 """
 
@@ -13,11 +16,13 @@ from typing import Any
 
 from attrs import define, field
 
+from trio_dynomite.commands.repeats import TOO_LARGE
 from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.effect import cut
 from trio_dynomite.data.inverses import Replaced
 from trio_dynomite.data.merge import refresh_value
 from trio_dynomite.data.record import COUNTS
+from trio_dynomite.errors import TooMuchToUndoError
 from trio_dynomite.storage.keyspace import StoreKeyspace
 
 _KEYS_A_LOOK = 2000
@@ -36,6 +41,8 @@ class Undo:
     _outer: Undo | None = field(init=False)
     _first_held: int = 0
     """Where its own events begin: it shares the list with the undo around it."""
+    _loaded_max: int = field(init=False)
+    """The limit for `Store.loaded_bytes`."""
 
     def __attrs_post_init__(self) -> None:
         keyspace, store = self.keyspace, self.keyspace.store
@@ -44,7 +51,9 @@ class Undo:
         self._outer, keyspace.undo = keyspace.undo, self
         if self._outer is not None:
             self._held, self._first_held = self._outer._held, len(self._outer._held)
+            self._loaded_max = self._outer._loaded_max
             return
+        self._loaded_max = store.loaded_bytes + keyspace.reply_max
         store.keep_bodies()
         if on_event is not None:
             keyspace.on_event = lambda name, key: self.hold(partial(on_event, name, key))
@@ -65,9 +74,11 @@ class Undo:
         self._held.append((publish, False))
 
     def keep(self, keys: Iterable[bytes]) -> None:
-        """Keep the records of these keys, which are written next."""
+        """Keep the records of these keys, which are written next. Raises TooMuchToUndoError."""
         store = self.keyspace.store
         for key in keys:
+            if store.loaded_bytes > self._loaded_max:
+                raise TooMuchToUndoError(TOO_LARGE)
             if key not in self._replaced:
                 slot = store.slot_of(key)
                 self._replaced[key] = Replaced(slot, store.records[slot].get(key))

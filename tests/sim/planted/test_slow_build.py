@@ -3,6 +3,7 @@
 from trio_dynomite.cli._problems import title
 from trio_dynomite.cli.drain import builds_beside
 from trio_dynomite.search.indexer import Indexer
+from trio_dynomite.search.jobs import Pause
 from trio_dynomite.testing.sim_cluster import SimCluster
 
 
@@ -15,7 +16,7 @@ def test_restart_waits_for_the_build_and_status_shows_it(monkeypatch):
     def slow_build(indexer):
         indexer.built = 0.25
         paused.append(indexer)
-        yield True
+        yield Pause.DISK
         yield from build(indexer)
 
     monkeypatch.setattr(Indexer, "_build", slow_build)

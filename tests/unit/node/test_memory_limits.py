@@ -2,8 +2,12 @@
 
 import pytest
 
+from trio_dynomite.commands.json import writes
 from trio_dynomite.commands.repeats import TOO_LARGE, TOO_LONG
+from trio_dynomite.coordinator.requests.double_read import DoubleRead
+from trio_dynomite.model import Level
 from trio_dynomite.node import memory_limits
+from trio_dynomite.protocol.replies import bulk, error
 from trio_dynomite.testing.sim_cluster import SimCluster
 
 pytestmark = pytest.mark.slow
@@ -142,6 +146,49 @@ def test_transaction_that_changes_too_many_large_strings_on_a_disk_is_refused_wh
         client.pipeline(["SET", key, "x" * MB])
     assert client.pipeline("MULTI", *[f"EXPIRE {key} 99" for key in keys], "EXEC")[-1] == TOO_LARGE
     assert client.pipeline(*[f"TTL {key}" for key in keys]) == [-1] * 30
+
+
+@pytest.mark.parametrize("is_queued", [False, True])
+def test_script_that_changes_too_many_large_strings_on_a_disk_is_undone(is_queued: bool) -> None:
+    cluster, keys = _small_cluster(), [f"{{t}}{number}" for number in range(30)]
+    client = cluster.connect("a1")
+    for key in keys:
+        client.pipeline(["SET", key, "x" * MB])
+    script = ["EVAL", "for _, key in ipairs(KEYS) do redis.pcall('EXPIRE', key, 99) end", len(keys), *keys]
+
+    reply = client.ask("MULTI", script, "EXEC") if is_queued else client.ask(script)
+
+    assert reply == TOO_LARGE if is_queued else "not enough memory" in reply
+    assert client.pipeline(*[f"TTL {key}" for key in keys]) == [-1] * 30
+
+
+def test_reads_that_show_one_moment_are_refused_if_their_replies_would_not_fit_together() -> None:
+    cluster, keys = SimCluster.started(), [b"k%d" % number for number in range(20)]
+    cluster.ask_each("a1", [["SET", key, "x" * 1000] for key in keys])
+    node = cluster._node("b1")
+    router, answers = node.coordinator.router, list[list[bytes]]()
+    router.keyspace.reply_max = 15_000
+
+    for some in (keys[:10], keys):
+        reads = [(router.table.of_key(key), [b"GET", key]) for key in some]
+        node.turn(DoubleRead(router, reads, Level.DC_QUORUM, 2, answers.append).start)
+        cluster.wait(1)
+
+    assert answers == [[bulk(b"x" * 1000)] * 10, [error(TOO_LONG)] * 20]
+
+
+def test_json_mset_changes_parts_of_few_enough_documents(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(writes, "_REWRITTEN_MAX", 2500)
+    client, keys = SimCluster.started().connect("b1"), ["a", "b", "c"]
+
+    def mset(keys: list[str], path: str, value: str) -> str:
+        return client.ask(["JSON.MSET", *[word for key in keys for word in (key, path, value)]])
+
+    assert mset(keys, "$", '{"n":0,"text":"%s"}' % ("x" * 1000)) == "OK"
+    assert "has written nothing" in mset(keys, "$.n", "1")
+    assert mset(keys[:2] * 5, "$.n", "2") == "OK"
+    assert client.ask(["JSON.MGET", *keys, "$.n"]) == ["[2]", "[2]", "[0]"]
+    assert mset(keys, "$", "0") == "OK", "a document that is replaced does not count"
 
 
 def test_few_large_elements_on_a_disk_are_refused_or_come_in_parts() -> None:

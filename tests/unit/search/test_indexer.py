@@ -8,6 +8,7 @@ import pytest
 from tests.items import found, keep_finding, with_items
 from trio_dynomite.errors import UnreadableError
 from trio_dynomite.search import indexer, jobs
+from trio_dynomite.search.jobs import Pause
 from trio_dynomite.testing import slow_disk
 from trio_dynomite.testing.sim_client import SimClient
 from trio_dynomite.testing.sim_cluster import SimCluster
@@ -29,7 +30,7 @@ def held(monkeypatch):
     def slowly(self):
         while self.coordinator.node.name in names:
             self.coordinator.parking.call(self._go_on)
-            yield True
+            yield Pause.DISK
         yield from build(self)
 
     monkeypatch.setattr(indexer.Indexer, "_build", slowly)

@@ -1,4 +1,4 @@
-"""memcached's get may name an item several times, within the limit on repeated values."""
+"""memcached's get of several items obeys the limits on repeated values and on long replies."""
 
 import pytest
 
@@ -18,5 +18,18 @@ def test_a_get_repeats_items_up_to_the_limit(verb: bytes, is_native: bool) -> No
         refusal = replies(subject, wire, [verb + b" long" * 200 + b"\r\n"])
         assert refusal.startswith((b"SERVER_ERROR", b"CLIENT_ERROR"))
         assert TOO_OFTEN.removeprefix("ERR ").encode() in refusal
+    finally:
+        subject.close()
+
+
+def test_a_get_of_many_items_is_refused_if_the_reply_would_not_fit() -> None:
+    subject = NativeSubject(False)
+    try:
+        asked(subject, subject.connect(), *[f"SETRANGE k{number} 999 x" for number in range(20)])
+        subject.server.coordinator.keyspace.reply_max = 15_000
+        wire = subject.connect(of_memcached=True)
+        keys = [b"k%d" % number for number in range(20)]
+        assert replies(subject, wire, [b"get %b\r\n" % b" ".join(keys[:10])]).count(b"VALUE") == 10
+        assert b"the reply is too long" in replies(subject, wire, [b"get %b\r\n" % b" ".join(keys)])
     finally:
         subject.close()

@@ -16,6 +16,9 @@ from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import NULL, OK, ONE, ZERO, integer
 
 _NOT_AT_ROOT = "ERR new objects must be created at the root"
+_REWRITTEN_MAX = 64 << 20
+_TOO_MANY_DOCUMENTS = "ERR JSON.MSET can change parts of 64 MB of documents, and has written nothing"
+_ROOTS = (b"$", b".")
 _NX, _XX = b"NX", b"XX"
 _WRAPPING_MAX = 32
 """The bytes that a stored document has beside its text."""
@@ -73,6 +76,7 @@ def mset(ks: Keyspace, args: list[bytes]) -> bytes:
     """JSON.MSET key path value [key path value …]"""
     if len(args) % 3 != 1:
         raise CommandError(wrong_arity("json.mset"))
+    _check_documents(ks, args)
     try:
         texts = _Changes(ks).of(args)
     except RecursionError:  # each path may deepen a document, whose levels are checked after the last
@@ -81,6 +85,18 @@ def mset(ks: Keyspace, args: list[bytes]) -> bytes:
     for key, text in texts.items():
         store(ks, key, text, "json.mset")
     return OK
+
+
+def _check_documents(ks: Keyspace, args: list[bytes]) -> None:
+    """Refuse a JSON.MSET whose paths lead into too many bytes, since each such document is rewritten whole.
+
+    Those that it only replaces do not count, and a single document may have any size."""
+    keys = dict.fromkeys([args[at] for at in range(1, len(args), 3) if args[at + 1] not in _ROOTS])
+    size = 0
+    for key in keys if len(keys) > 1 else ():
+        size += len(stored_text(ks, key) or b"")
+        if size > _REWRITTEN_MAX:
+            raise CommandError(_TOO_MANY_DOCUMENTS)
 
 
 @define

@@ -11,10 +11,10 @@ from attrs import define, field
 from trio_dynomite.commands.databases import named
 from trio_dynomite.commands.keys.keys import only_database
 from trio_dynomite.commands.keyspace import Keyspace
-from trio_dynomite.commands.scripting.machine import stop
+from trio_dynomite.commands.scripting.machine import NO_MEMORY, stop
 from trio_dynomite.commands.spec import CommandSpec, NumberOf
 from trio_dynomite.data.databases import MARK
-from trio_dynomite.errors import CommandError
+from trio_dynomite.errors import CommandError, TooMuchToUndoError
 from trio_dynomite.protocol.replies import error
 
 Lookup = Callable[[list[bytes]], CommandSpec]
@@ -123,6 +123,8 @@ class Calls:
             if spec.write and will_write is not None:
                 will_write(spec.keys(args))
             return ks.call(spec, args, resp) if spec.handler is not None else self.beyond(spec, args, resp)
+        except TooMuchToUndoError:
+            return stop(NO_MEMORY)
         except CommandError as refusal:
             return error(str(refusal))
         except ElsewhereError as reason:

@@ -34,7 +34,8 @@ MEMORY_LEAST = 1 << 20
 
 _NO_LIMIT = 1 << 60
 _TOO_SLOW = "ERR Script ran for too long and was stopped."
-_NO_MEMORY = b"-ERR Error running script, not enough memory\r\n"
+NO_MEMORY = "ERR Error running script, not enough memory"
+_NO_MEMORY = b"-%b\r\n" % NO_MEMORY.encode()
 _LOOK_S = 0.02
 _FEW = 100
 """Up to this number, arguments are passed one by one; more are passed in a table."""

@@ -12,6 +12,8 @@ from attrs import define, field
 from trio_dynomite.cluster.replication.batch import overloaded
 from trio_dynomite.coordinator.counters import Counters
 
+_CROWDED_BYTES = 16 << 20
+
 
 @define(eq=False)
 class Load:
@@ -40,6 +42,11 @@ class Load:
         self.waiting_bytes -= size
         if size > (half := self.waiting_bytes_max >> 1):
             self._exempt_bytes -= size - half
+
+    @property
+    def is_crowded(self) -> bool:
+        """Whether each client should have only little under way. More would not be faster."""
+        return self.waiting_bytes > _CROWDED_BYTES
 
     @property
     def is_high(self) -> bool:

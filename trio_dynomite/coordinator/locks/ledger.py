@@ -42,6 +42,8 @@ _FADING = 0.9
 """With each faster call, this share of a slow one still counts."""
 _GROUPS_A_CALL = 16
 """They cost about as much as a window of single keys."""
+_CROWDED_BYTES = 64 << 20
+"""While it has more bytes of copies, only the oldest request gets further keys."""
 _AHEAD = 32
 """An excerpt has up to so many more elements than are needed yet, one for each request since the lock."""
 
@@ -75,6 +77,8 @@ class KeyLock:
     """Whether the participant has no memory left."""
     refusal: bytes | None = None
     """The error, if the participant's storage can have no such key."""
+    size: int = 0
+    """The bytes of the copy that the participant has sent."""
 
 
 @define(eq=False)
@@ -94,6 +98,8 @@ class Ledger:
     """How long the slower of the recent calls that were served took."""
     reply_bytes: int = 0
     """Of the requests that have run, and wait for their commit."""
+    size: int = 0
+    """That of all its locks."""
     _term: Term = field(init=False)
     _has_failed: bool = False
     _epoch: bytes = field(init=False)
@@ -210,6 +216,10 @@ class Ledger:
         """Whether a participant of these keys has no memory left."""
         return any([self.locks[key].is_full for key in keys])
 
+    def exceed(self, keys: Iterable[bytes], most: int) -> bool:
+        """Whether the copies of these keys have more than `most` bytes."""
+        return self.size > most and sum([self.locks[key].size for key in self.locks.keys() & keys]) > most
+
     def add(self, run: Run) -> None:
         """Note what a request has done, for the next commit."""
         now_s, origin = self._now_s, self.post.roster.node.id
@@ -302,10 +312,14 @@ class Ledger:
             self.locks[key].is_busy = False
         self.copies.tidy(self._now_s)
 
-    def call_participants(self, number: int, needed: Container[bytes], collected: Container[bytes]) -> None:
-        """Send what is due. `number` is that of the last request. `needed` has the keys of waiting ones, and
-        `collected` those of the ones that lock very many."""
+    def call_participants(
+        self, number: int, needed: Container[bytes], collected: Container[bytes], oldest: Container[bytes]
+    ) -> None:
+        """Send what is due. `number` is that of the last request. `needed` has the keys of waiting ones,
+        `collected` those of the ones that lock very many, and `oldest` those of the first."""
         asked = [key for key in self._wanted if key in needed or key in collected]
+        if self.size > _CROWDED_BYTES:
+            asked = [key for key in asked if key in oldest]
         self._return_groups(self.groups_with(asked))
         wanted = [key for key in asked if key not in self._leaving]
         self._urgent.update({key: None for key in wanted if self._lock(key).effects})
@@ -442,11 +456,14 @@ class Ledger:
             if answer.refusals:
                 return
             self.post.roster.keyspace.clock.hear(unpack(answer.stamp))
-            self.post.executor.counters.locked += len(keys)
+            self.post.executor.counters.locked += len(answer.copies)
             # Other datacenters do not know the lock, so a copy is current only for requests that came before.
             serves = number if replica_set.remote or answer.is_full else inf
-            for key, copy, extent in zip(keys, answer.copies, extents, strict=True):
+            for key, copy, extent in zip(keys, answer.copies, extents, strict=False):
                 lock = self.locks[key]
+                if copy.record is not None:
+                    self.size += len(copy.record) - lock.size
+                    lock.size = len(copy.record)
                 if is_group(key):
                     lock.serves = 0 if self._has_call_on_key(key) else serves
                     self.groups.copies[key] = copy.record or b""
@@ -501,7 +518,7 @@ class Ledger:
     def _give_back(self, replica_set: ReplicaSet, keys: list[bytes], also: Reply | None = None) -> None:
         def given(answer: object) -> None:
             for key in keys:
-                del self.locks[key]
+                self.size -= self.locks.pop(key).size
             for name in filter(is_group, keys):
                 for key in keys_of(name):
                     if self._group_of.get(key) == name:

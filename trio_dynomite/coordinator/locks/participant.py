@@ -45,6 +45,9 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.locks.recalls import Recalls
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 
+_ANSWER_BYTES = 8 << 20
+"""With so many bytes of copies, a call locks no further keys. They are asked for again."""
+
 
 @define(eq=False)
 class Participant:
@@ -127,7 +130,10 @@ class Participant:
             inherited_until = (
                 replica_set.succession.ready_clock if self._may_get_late_writes(replica_set) else -1
             )
+            size = 0
             for name, kept, extent in zip_longest(call.keys, call.digests, call.extents):
+                if size > _ANSWER_BYTES and call.extents:
+                    break
                 slot = store.slot_of(name)
                 if is_group(name):
                     locked.copies.append(self._copy_of_group(name))
@@ -137,6 +143,7 @@ class Participant:
                 if not is_group(name) or purpose_of(name) is not Purpose.REPLACE:
                     self._offer(keys_of(name))
                 self._write_lock(slot, name, call.fencing_token)
+                size += len(locked.copies[-1].record or b"")
             locked.stamp = pack(keyspace.clock.last)
 
         # Clients' caches drop the keys now, as on the other replicas: the effects come after the replies.

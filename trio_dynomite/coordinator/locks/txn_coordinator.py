@@ -22,6 +22,7 @@ from typing import TYPE_CHECKING
 from attrs import define, evolve, field
 
 from trio_dynomite.cluster.replication.batch import nothing_done
+from trio_dynomite.commands.repeats import TOO_LARGE
 from trio_dynomite.coordinator.limits.eviction import refusal_when_full
 from trio_dynomite.coordinator.locks.commit_log import CommitLog
 from trio_dynomite.coordinator.locks.copies import SAMPLE, Copies, Draw, Run
@@ -64,6 +65,7 @@ _TOO_MANY = error(
     f"ERR a script or transaction can borrow {KEYS_MAX} keys, and this one needs more; nothing was written."
     " Divide it into smaller ones"
 )
+_TOO_LARGE = error(TOO_LARGE)
 _RECALL_S, _RECALL_CALLS = 0.1, 5
 """A recall waits this long for earlier requests, whose other keys may have no primary; or for the time of
 this many calls. A request may need three to get a key back, and must keep its others meanwhile."""
@@ -313,7 +315,8 @@ class TxnCoordinator:
             self._commit(ledger, done)
         self._collecting = len(collecting)
         large = collecting if with_groups is None else [*collecting, with_groups]
-        ledger.call_participants(self._numbers, behind, Collected(large) if large else ())
+        oldest = next((one.keys for one in self._queue if isinstance(one, Job)), ())
+        ledger.call_participants(self._numbers, behind, Collected(large) if large else (), oldest)
 
     def _commit(self, ledger: Ledger, done: list[tuple[Waiter, Job, Run]]) -> None:
         """Commit what has run, with the records of its replies and messages."""
@@ -356,9 +359,13 @@ class TxnCoordinator:
         job.collect(ledger, _WINDOWS * WINDOW if is_oldest else WINDOW // (self._collecting or 1) or 1)
         if not job.is_collecting:
             self.wake()
-        elif (refusal := ledger.refusal(job.asked)) is not None:
+        elif (refusal := ledger.refusal(job.asked) or self._if_too_large(ledger, job)) is not None:
             job.done(refusal)
         return not job.is_waiting
+
+    def _if_too_large(self, ledger: Ledger, job: Job) -> bytes | None:
+        """Return the error for a request that lacks keys, if those that it has take all that it may."""
+        return _TOO_LARGE if ledger.exceed(job.keys, self.router.keyspace.copied_max) else None
 
     def _run(
         self, ledger: Ledger, job: Job, later: Iterable[Job | Recalled], done: list[tuple[Waiter, Job, Run]]
@@ -373,6 +380,7 @@ class TxnCoordinator:
         lacking = job.acquire(ledger)
         if lacking or ledger.commit_log.replica_set.write_shortfall[job.write_level] is not None:
             refusal = ledger.refusal(lacking) or self._why_not(lacking, job.write_level)
+            refusal = refusal or self._if_too_large(ledger, job)
             if refusal is not None:
                 job.done(refusal)
             return refusal is not None

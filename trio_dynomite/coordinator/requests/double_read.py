@@ -23,6 +23,7 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
+from trio_dynomite.commands.repeats import TOO_LONG
 from trio_dynomite.coordinator.requests import primary_reads
 from trio_dynomite.coordinator.requests.internal_commands import (
     ANY_LOCK,
@@ -40,7 +41,7 @@ from trio_dynomite.coordinator.requests.internal_commands import (
 from trio_dynomite.coordinator.requests.lanes import NO_LANES, Lanes
 from trio_dynomite.coordinator.requests.request import ReplyTo, Request
 from trio_dynomite.protocol.arrays import elements
-from trio_dynomite.protocol.replies import is_error
+from trio_dynomite.protocol.replies import error, is_error
 
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.requests.router import Router
@@ -51,6 +52,8 @@ _NO_DIGEST = (BLOCKED_BY_LOCK, CROSS_SLOT, b"-ERR unknown command")
 """It has met a lock, the ring has changed, or the node is of 0.5.0."""
 _WORDS_AT_ONCE = 2000
 """More could not be read, or unlocked, within the timeout of one read."""
+_READS_MIN = 16
+"""So many run at once even on a node that is crowded, as by the long replies of the first."""
 
 
 @define(eq=False)
@@ -78,6 +81,8 @@ class DoubleRead:
     """The replies of the first round, once that has ended."""
     _replies: list[bytes] = field(factory=list, init=False)
     """Those of the reads that this round has begun."""
+    _size: int = field(default=0, init=False)
+    """Their bytes."""
     _missing: int = field(default=0, init=False)
     _failure: bytes | None = field(default=None, init=False)
     _needs_locks: bool = field(default=False, init=False)
@@ -102,6 +107,7 @@ class DoubleRead:
     def _begin(self) -> None:
         """Run the first round, unless it would stop at a lock that this node knows."""
         self._first, self._replies, self._needs_locks = None, [], False
+        self._size = 0
         if self._stops_at == ANY_LOCK and not self.router.are_free(self._keys):
             self._offer()
         else:
@@ -117,6 +123,8 @@ class DoubleRead:
             self._missing, words = self._missing + 1, words + len(read)
             self._replies.append(b"")
             self._submit(replica_set, read, ReplyTo(partial(self._replied, len(self._replies) - 1)))
+            if self._failure is not None or (self._missing > _READS_MIN and self.router.load.is_crowded):
+                break
         self._one_less()
 
     def _submit(self, replica_set: ReplicaSet, read: list[bytes], waiter: ReplyTo) -> None:
@@ -130,13 +138,18 @@ class DoubleRead:
             waiter.done(reply)
 
     def _replied(self, at: int, reply: bytes) -> None:
-        self._replies[at] = reply
+        self._size += len(reply)
+        if self._size > self.router.keyspace.reply_max and len(self.reads) > 1:
+            reply = error(TOO_LONG)
         if reply.startswith(_NO_DIGEST):
             self._needs_locks = True
         elif is_error(reply):
             self._failure = self._failure or reply
         elif self._first is not None and reply != self._first[at]:
             self._needs_locks = True
+        elif self._first is not None:
+            reply = self._first[at]  # so that it takes its memory once
+        self._replies[at] = reply
         self._one_less()
 
     def _one_less(self) -> None:
@@ -156,6 +169,7 @@ class DoubleRead:
         elif self._first is None:
             self._close()
             self._first, self._replies = self._replies, []
+            self._size = 0
             self._read_next()
         else:
             self._pass_on([without_digest(reply) for reply in self._replies])

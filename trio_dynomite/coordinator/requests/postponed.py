@@ -71,7 +71,7 @@ class Postponed:
     """Its reads that are with other nodes, and follow no write."""
     _sizes: dict[Waiter, int] = field(factory=dict)
     """For places in its queue, the bytes of their replies, and of the effects that these wait for."""
-    _held: int = 0
+    held: int = 0
     """Their sum."""
     _reads: list[Read] = field(factory=list)
     _first: dict[ReplicaSet, int] = field(factory=dict)
@@ -88,7 +88,7 @@ class Postponed:
     @property
     def holds_much(self) -> bool:
         """Whether only the request may run whose reply is next."""
-        return self._held > HELD_BYTES
+        return self.held > HELD_BYTES
 
     @property
     def is_full(self) -> bool:
@@ -99,16 +99,16 @@ class Postponed:
         """Count bytes until a place has left the client's queue."""
         if size > _LIGHT_BYTES:
             self._sizes[place] = self._sizes.get(place, 0) + size
-            self._held += size
+            self.held += size
 
     def release(self, place: Waiter) -> None:
         """Note that a place has left the queue."""
-        self._held -= self._sizes.pop(place, 0)
+        self.held -= self._sizes.pop(place, 0)
 
     def release_all(self) -> None:
         """Note that the queue is empty. Some waiters were never in it, such as the parts of a request."""
         self._sizes.clear()
-        self._held = 0
+        self.held = 0
         if not self._lanes:  # else its client has left
             self.failure = b""
 

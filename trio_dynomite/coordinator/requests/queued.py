@@ -28,7 +28,6 @@ class Queued:
     spec_of: Callable[[list[bytes]], CommandSpec | None]
     run_command: Callable[[Any, list[bytes]], bytes]
     _undo: Undo | None = field(default=None, init=False)
-    _loaded_before: int = field(default=0, init=False)
 
     def read(self) -> bytes:
         """Run commands of which none writes."""
@@ -42,7 +41,7 @@ class Queued:
     def write(self) -> bytes:
         """Run any commands."""
         keyspace = self.keyspace
-        last, self._loaded_before = keyspace.clock.last, keyspace.store.loaded_bytes
+        last = keyspace.clock.last
         self._undo = undo = Undo(keyspace)
         end = undo.commit
         try:
@@ -58,14 +57,8 @@ class Queued:
         if isinstance(entry, bytes):
             return entry
         if self._undo is not None and (spec := self.spec_of(entry)) is not None and spec.write:
-            for key in spec.keys(entry):
-                self._undo.keep((key,))
-                self._check(self.keyspace.store.loaded_bytes - self._loaded_before)
+            self._undo.keep(spec.keys(entry))
         return self.run_command(self.keyspace, entry)
-
-    def _check(self, size: int) -> None:
-        if size > self.keyspace.reply_max:
-            raise CommandError(TOO_LARGE)
 
     def _run_uncounted(self) -> tuple[bytes, int, int]:
         """As `run_all` in `native/script_calls.pyx`."""
@@ -87,7 +80,8 @@ class Queued:
             for entry in self.entries[done:]:
                 replies.append(self._counted_reply(entry, counted))
                 size += len(replies[-1])
-                self._check(size)
+                if size > self.keyspace.reply_max:
+                    raise CommandError(TOO_LARGE)
         finally:
             counted.close()
         return b"".join(replies)

@@ -11,6 +11,7 @@ if TYPE_CHECKING:
     from trio_dynomite.commands.spec import CommandSpec
     from trio_dynomite.coordinator.execute import Executor
     from trio_dynomite.coordinator.limits.deadlines import Deadlines
+    from trio_dynomite.coordinator.limits.load import Load
     from trio_dynomite.coordinator.requests.backend import Backend
     from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
     from trio_dynomite.coordinator.routing.table import RoutingTable
@@ -30,6 +31,7 @@ class Router(Protocol):
     executor: Executor
     turn: Turn
     deadlines: Deadlines
+    load: Load
     backend: Backend
     first_rounds: FirstRounds
 

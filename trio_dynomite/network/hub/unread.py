@@ -12,8 +12,10 @@ from attrs import define, field
 
 CROWDED_BYTES = 1 << 20
 """What a client may leave unread while the node is crowded."""
-_CROWD = 2
-"""The node is crowded while all clients have more unread than so many of them may."""
+_SHARE = 4
+"""The node is crowded while all clients but one have more unread than this part of what one may have."""
+_MANY = 64
+"""With more clients that are behind, it is not worth finding that one."""
 
 
 class Output(Protocol):
@@ -61,7 +63,8 @@ class Unread:
             oldest.abort("the clients of the node have too many unread replies")
 
     def _set_limit(self) -> None:
-        is_crowded = self._total > _CROWD * self.each_max
+        largest = max(self._sizes.values(), default=0) if len(self._sizes) <= _MANY else 0
+        is_crowded = self._total - largest > self.each_max // _SHARE
         limit = min(CROWDED_BYTES, self.each_max) if is_crowded else self.each_max
         if limit != self.limit:
             self.limit = limit

@@ -454,7 +454,10 @@ class Connection:
     def must_pause(self) -> bool:
         """Whether too much waits to run another request, of this client or on the node."""
         queue, load = self.queue, self.shared.coordinator.load
-        return bool(queue) and (len(queue) > QUEUE_MAX or self.postponed.is_full or load.is_high)
+        if not queue:
+            return False
+        room = TURN_BYTES if load.is_crowded else self.shared.output_max - self.pipe.unsent
+        return len(queue) > QUEUE_MAX or self.postponed.is_full or self.postponed.held > room or load.is_high
 
     @property
     def must_stop(self) -> bool:

@@ -12,7 +12,7 @@ from attrs import define, field
 
 from trio_dynomite.commands.memcached import specs
 from trio_dynomite.commands.memcached.meta import AGAIN, WRITING
-from trio_dynomite.commands.repeats import Repeats
+from trio_dynomite.commands.repeats import TOO_LONG, Repeats
 from trio_dynomite.commands.spec import CommandSpec
 from trio_dynomite.commands.table import TABLE
 from trio_dynomite.coordinator.multi_key.atomic import submit_transaction
@@ -254,6 +254,7 @@ class Several:
     session: Session
     spec: CommandSpec
     _parts: list[bytes | None] = field(factory=list)
+    _size: int = 0
     _missing: int = 0
     _place: Place | None = None
 
@@ -266,18 +267,33 @@ class Several:
                 partial(self.session.submit, self.spec, args),
                 partial(self._take, at),
             )
-            self._parts[at] = part
-            self._missing += part is None
+            if part is None:
+                self._missing += 1
+            else:
+                self._keep(at, part)
+            if self._is_too_long:
+                break
         if not self._missing:
             return self._reply()
         self._place = self.session.connection.wait()
         return None
 
     def _take(self, at: int, part: bytes) -> None:
-        self._parts[at] = part
+        self._keep(at, part)
         self._missing -= 1
         if not self._missing and self._place is not None:
             self._place.done(self._reply())
 
+    def _keep(self, at: int, part: bytes) -> None:
+        self._size += len(part)
+        if not self._is_too_long:
+            self._parts[at] = part
+
+    @property
+    def _is_too_long(self) -> bool:
+        return self._size > self.session.server.coordinator.keyspace.reply_max
+
     def _reply(self) -> bytes:
+        if self._is_too_long:
+            return error(TOO_LONG)
         return _joined([part for part in self._parts if part is not None])

@@ -42,7 +42,7 @@ def catch_up(line: Line) -> None:
 
 def test_each_client_has_little_room_while_several_are_behind(lines: list[Line]) -> None:
     told, first = share(lines, 100 * MB), lines[0]
-    for line in lines[:3]:
+    for line in lines[:2]:
         assert not told
         fall_behind(line, EACH)
     assert told == [CROWDED_BYTES]
@@ -59,7 +59,7 @@ def test_each_client_has_little_room_while_several_are_behind(lines: list[Line])
 
 def test_a_client_that_leaves_makes_room(lines: list[Line]) -> None:
     told = share(lines, 100 * MB)
-    for line in lines[:3]:
+    for line in lines[:2]:
         fall_behind(line, EACH)
 
     lines[1].channel.close()
