@@ -140,10 +140,6 @@ class User:
         given = [pair for one in selectors for pair in (one.key_patterns or {}).items()]
         return [pattern for pattern, rights in given if rights & needs == needs]
 
-    def may_select(self, database: int) -> bool:
-        """Whether this user may use `database`."""
-        return any(selector.lets_select(database) for selector in self.selectors if selector.allowed)
-
     def may_read(self, database: int, key: bytes) -> bool:
         """Whether this user may read a key, and so learn of it by listings and events."""
         return any(

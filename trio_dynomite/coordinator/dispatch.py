@@ -93,7 +93,7 @@ class Dispatcher:
     def dispatch(self, spec: CommandSpec, args: list[bytes], caller: Caller) -> bytes | None:
         """Route a command with the right number of arguments. Return the reply, or None if it comes later."""
         if spec.has_one_key:
-            return self.submit_to(self.table.of_key(args[spec.first]), spec, args, caller)
+            return self.submit_to(self.table.locate(args[spec.first]), spec, args, caller)
         if spec.routing is Routing.KEY:
             if spec.blocking is not None:
                 return self.blocking.submit(self, spec, args, caller)

@@ -54,8 +54,9 @@ class Homeward:
 
     def takes_all_writes(self, connection: Connection) -> bool:
         """Whether its level gives its keys without a home one that is elsewhere, or moving."""
-        is_everywhere, routing = connection.write_level is Level.DC_EACH_SAFE_QUORUM, self.routing
-        return is_everywhere and (routing.is_level_moving or routing.level_home not in ("", routing.here))
+        if connection.write_level is not Level.DC_EACH_SAFE_QUORUM:
+            return False
+        return self.routing.is_level_moving or self.routing.level_home not in ("", self.routing.here)
 
     def names_of(self, spec: CommandSpec, args: list[bytes]) -> list[bytes]:
         """Return the names that decide on the home of a request: also the stems of SORT's patterns.
