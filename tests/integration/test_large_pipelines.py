@@ -113,8 +113,8 @@ def test_many_clients_that_read_late_leave_little_unread(processes: list[LocalNo
         wires = [stack.enter_context(closing(connect(entry))) for _ in range(clients)]
         for wire in wires:
             wire.sendall(GET * pages)
-        wait_until(lambda: sum(unread(entry)) > 2 * CLIENT_OUTPUT, "replies wait for the clients")
+        wait_until(lambda: sum(unread(entry)) > CLIENT_OUTPUT // 4, "replies wait for the clients")
         bystander.wait_more()
-        assert sum(unread(entry)) < 4 * CLIENT_OUTPUT
+        assert sum(unread(entry)) < 2 * CLIENT_OUTPUT
         for wire in wires:
             assert read_pages(wire, pages) == [MB] * pages

@@ -64,3 +64,17 @@ def test_pipeline_of_mget_on_several_shards_keeps_few_replies() -> None:
     tracemalloc.stop()
 
     assert peak < 50 * MB
+
+
+def test_pipeline_of_mget_that_meets_a_lock_goes_on_one_command_at_a_time() -> None:
+    cluster = SimCluster.started(SHARDED)
+    cluster.start_proxies("p1")
+    keys = [cluster.key_of(name) for name in ("a1", "a2")]
+    cluster.ask_each("a1", [["SET", key, "x" * 1000] for key in keys])
+    cluster._node("p1").coordinator.keyspace.reply_max = 10_000
+    client = cluster.connect("p1")
+
+    cluster.ask("a1", "MULTI", *[["APPEND", key, "y"] for key in keys], "EXEC")
+    replies = client.pipeline(*[["MGET", *keys]] * 30)
+
+    assert replies == [["x" * 1000 + "y"] * 2] * 30

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 from attrs import define, field
 
 from trio_dynomite.coordinator.forwarding.compared import Compared
-from trio_dynomite.coordinator.forwarding.group import Failure, Returned, final_reply
+from trio_dynomite.coordinator.forwarding.group import Failure, final_reply
 from trio_dynomite.coordinator.requests.double_read import DoubleRead
 from trio_dynomite.coordinator.requests.internal_commands import DIGEST
 from trio_dynomite.model import Level
@@ -46,7 +46,8 @@ class JointReads:
     """The replies to each bundle and their digests. Another node's digest is the last of its replies."""
     _asks_for_digest: set[Bundle] = field(factory=set)
     _repeating: set[Client] = field(factory=set)
-    _is_too_large: bool = False
+    _may_be_large: bool = False
+    """Whether a bundle has got no replies, whose size is therefore unknown."""
     _missing: int = 0
     _next: Callable[[], None] = field(init=False)
 
@@ -90,9 +91,9 @@ class JointReads:
         )
         if replica_set.compared_again(options[0]) and not self._is_leased(bundle):
             if not reads.ask():
-                self._give_up(bundle, is_too_large=reads.is_too_large)
+                self._give_up(bundle)
         elif reads.read() is None:
-            self._give_up(bundle, is_too_large=reads.is_too_large)
+            self._give_up(bundle)
         else:
             self.take(bundle, reads.replies, reads.digests)
 
@@ -110,12 +111,12 @@ class JointReads:
 
     def _failed(self, bundle: Bundle, failure: Failure) -> None:
         if (error := final_reply(failure, is_write=False)) is None:
-            self._give_up(bundle, is_too_large=isinstance(failure, Returned))
+            self._give_up(bundle)
         else:
             self.fail(bundle, error)
 
-    def _give_up(self, bundle: Bundle, *, is_too_large: bool = False) -> None:
-        self._is_too_large |= is_too_large
+    def _give_up(self, bundle: Bundle) -> None:
+        self._may_be_large = True
         self.repeat(bundle)
         self._one_less()
 
@@ -162,7 +163,7 @@ class JointReads:
                 self.core.have(client, part, replies[start : start + len(requests)])
                 start += len(requests)
 
-        if self._is_too_large and self.core.leave_to_python(client):  # which runs one command at a time
+        if self._may_be_large and self.core.leave_to_python(client):  # which runs one command at a time
             answer([])
             return
         reads = [(bundle.replica_set, args) for bundle, _, requests in parts for args in requests]
