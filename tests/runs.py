@@ -310,7 +310,6 @@ def left_out(entries: Sequence[Entry]) -> list[str]:
         "--- Left out, and run by ./test all:",
         f"{len(tests)} thorough tests, and further cases of sampled ones: {', '.join(counts)}",
         f"among these, all that need {', '.join(needs.LARGE)}",
-        "the second run of the tests with the mark slow, which is without the native core",
         f"longer searches than {' '.join(f'{name}={size}' for name, size in SHORTER.items())}",
     ]
 

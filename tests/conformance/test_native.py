@@ -148,6 +148,27 @@ def test_node_behaves_the_same_with_and_without_the_native_core(
 
 
 @pytest.mark.usefixtures("few_slots")
+@pytest.mark.parametrize("is_native", [False, True])
+def test_a_transaction_announces_the_expiry_of_a_key_that_it_only_reads(is_native):
+    transaction = b"".join(map(encoded, [(b"MULTI",), (b"GET", b"a"), (b"EXEC",)]))
+    pieces = [encoded((b"PING",)), transaction]
+
+    _, events, *_ = outcome(NativeSubject(is_native), "all events", 0, ["SET a 1 PX 10100"], pieces)
+
+    assert b"__keyevent@0__:expired" in events
+
+
+@pytest.mark.usefixtures("few_slots")
+@pytest.mark.parametrize("is_native", [False, True])
+def test_looking_for_the_keys_of_patterns_counts_as_no_read(is_native):
+    pieces = [encoded((b"SORT", b"a", b"GET", b"w_*"))]
+
+    *_, counts = outcome(NativeSubject(is_native), "nothing", 0, ["RPUSH a 1", "GET none"], pieces)
+
+    assert counts[:2] == (0, 1)
+
+
+@pytest.mark.usefixtures("few_slots")
 @settings_for(100)
 @given(
     requests=st.lists(

@@ -306,6 +306,9 @@ class Keyspace(Protocol):
     def looks(self) -> None:
         """Count the lookups of this write as reads from now on (INFO: keyspace_hits)."""
 
+    def uncounted(self) -> AbstractContextManager[None]:
+        """Count no lookups meanwhile."""
+
     def event(self, name: str, key: bytes) -> None:
         """Publish the notification `name` (Redis's: "hset", "del"…) for `key`."""
 

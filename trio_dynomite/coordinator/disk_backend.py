@@ -22,7 +22,6 @@ from trio_dynomite.coordinator.requests.internal_commands import is_script, uses
 from trio_dynomite.coordinator.requests.request import Request
 from trio_dynomite.data.uses import Guess, Uses
 from trio_dynomite.errors import CommandError, UnreadableError
-from trio_dynomite.storage.reads import NOT_READ
 from trio_dynomite.storage.rocksdb.store import RocksStore
 
 if TYPE_CHECKING:
@@ -69,7 +68,6 @@ class _Run:
         """Whether the keys that a command's patterns lead to are here."""
         if not spec.lookups:
             return True
-        self.keyspace.looked = NOT_READ
         try:
             return all(self._has(partial(lookup, self.keyspace, args)) for lookup in spec.lookups)
         except CommandError, UnreadableError:

@@ -168,7 +168,7 @@ cdef class Runner:
         cdef int count = open_transaction(request, &data)
         if self.keyspace.usage is not None:
             self.evictor.owner.found_room()  # else its scripts could be refused for what it writes itself
-        if _needs_undo(self, request):
+        if _needs_undo(self, request) or _may_have_expiry_events(self, request):
             self.has_news = True  # its scripts may publish
             return self.call(replica_set, <Command>request.command, request, out, resp)
         cdef size_t start = out.size, before
@@ -324,6 +324,23 @@ cdef class Runner:
             self.has_news |= self.wants_events or (command.form == IRREGULAR and _may_have_sent(self, command))
             self._follow_time()
         return add(out, <const char*>reply, len(reply))
+
+
+cdef bint _may_have_expiry_events(Runner runner, Request* request) except -1:
+    """Like `Runner._has_expiry_event`, for all keys of a transaction. Python lets them expire before it begins."""
+    cdef Keyspace keyspace = runner.keyspace
+    cdef Place place
+    cdef int at
+    if not keyspace.event_classes & (EXPIRED | NEW):
+        return False
+    for at in range(request.first, request.last + 1):
+        runner.placer.ring.locate(request.args[at], request.sizes[at], &place)
+        if keyspace.table.held(place.slot, request.args[at], request.sizes[at]) == NULL:
+            if keyspace.table.source is not None:
+                return True
+        elif keyspace.is_due(place.slot, request.args[at], request.sizes[at]):
+            return True
+    return False
 
 
 cdef int _run_counted(

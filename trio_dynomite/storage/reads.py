@@ -1,5 +1,8 @@
 """Count reads on this node's copy, and remember which versions memcached's clients have read."""
 
+from collections.abc import Iterator
+from contextlib import contextmanager
+
 from attrs import define, field
 
 NOT_READ = object()
@@ -28,6 +31,15 @@ class Reads:
     def looks(self) -> None:
         """Count the next lookup as a read."""
         self.looked = None
+
+    @contextmanager
+    def uncounted(self) -> Iterator[None]:
+        """Count no lookups meanwhile: they only prepare a command."""
+        looked, self.looked = self.looked, NOT_READ
+        try:
+            yield
+        finally:
+            self.looked = looked
 
     def _count(self, key: bytes, is_there: bool) -> None:
         """Count a lookup of `key`."""

@@ -150,10 +150,12 @@ def _number(text: bytes) -> float:
 def weight_keys(ks: Keyspace, args: list[bytes]) -> list[bytes]:
     """Return the keys that BY and GET refer to, for `CommandSpec.more_keys`."""
     found = patterns(args)
-    if not found or (kind := ks.kind(args[1])) not in ("list", "set", "zset"):
-        return []
-    options, parts = sort_options(args, may_store=True), [_parts(args[1], pattern) for _, pattern in found]
-    elements = _candidates(ks, args[1], kind, options)
+    with ks.uncounted():
+        if not found or (kind := ks.kind(args[1])) not in ("list", "set", "zset"):
+            return []
+        options = sort_options(args, may_store=True)
+        elements = _candidates(ks, args[1], kind, options)
+    parts = [_parts(args[1], pattern) for _, pattern in found]
     if _lookup_bytes(options, elements) > REPEATED_MAX:
         return []  # the command is refused before it reads one
     return [name_for(element) for name_for, _ in parts for element in elements]
@@ -168,11 +170,10 @@ def lookups(word: bytes, ks: Keyspace, args: list[bytes]) -> tuple[list[bytes], 
         return [], ()
     options = sort_options(args, may_store=True)
     is_all = word == b"BY" or (options.offset <= 0 and options.count < 0)
+    with ks.uncounted():
+        elements = _elements(ks, key, ks.kind(key)) if is_all else _chosen(ks, key, options, Repeats())
     if is_all:
-        elements = _elements(ks, key, ks.kind(key))
         Repeats().spend(_lookup_bytes(options, elements))
-    else:
-        elements = _chosen(ks, key, options, Repeats())
     found = [(name_for(element), field) for name_for, field in parts for element in elements]
     return [name for name, _ in found], ((name, [field]) for name, field in found if field)
 
