@@ -4,7 +4,7 @@ It stands in a record in place of the bytes, and is immutable like them: a chang
 shares all other segments with the former one. So whatever keeps a record, such as an undo, needs no copy.
 
 The form is a matter of each node. Frames, snapshots and digests are the same as for the bytes. A string that
-is only written as a whole stays bytes, since those are read faster.
+is only written as a whole stays bytes, since those are read faster. RocksDB makes an exception for huge ones.
 """
 
 from typing import Any, Protocol, final

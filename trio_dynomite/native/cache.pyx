@@ -79,14 +79,14 @@ cdef class Cache(Clocked):
     cdef dict notes
     cdef list changed
     cdef list passing  # the long values that were read last, while the cache was full
-    cdef size_t packed_max, elements_max
+    cdef size_t packed_max, elements_max, whole_max
     cdef Stamp newest  # of the records that were encoded here
 
     def __init__(self, Table table not None, book, int64_t bytes_max) -> None:
         super().__init__(table, bytes_max)
         self.book, self.journal, self.notes, self.changed = book, book.journal, book.notes, []
         self.passing = []
-        self.packed_max, self.elements_max = book.packed_max, book.elements_max
+        self.packed_max, self.elements_max, self.whole_max = book.packed_max, book.elements_max, book.whole_max
 
     @property
     def is_changed(self) -> bool:
@@ -245,7 +245,7 @@ cdef class Cache(Clocked):
         cdef Stamp stamp = Stamp(entry.clock, entry.node)
         if entry.form & IS_OBJECT:
             return self._encode_cells(entry, self.table.record(entry))
-        if entry.form & ~HAS_VALUE:
+        if entry.form & ~HAS_VALUE or entry.value_size > self.whole_max:
             return None
         cdef bytes data = PyBytes_FromStringAndSize(NULL, VALUE_AT + <size_t>entry.value_size)
         cdef uint8_t* to = <uint8_t*>PyBytes_AS_STRING(data)

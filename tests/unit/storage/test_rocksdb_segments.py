@@ -16,6 +16,7 @@ from trio_dynomite.errors import UnreadableError
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.rocksdb.backups import open_backup
 from trio_dynomite.storage.rocksdb.containers import BODIES
+from trio_dynomite.storage.rocksdb.segments import WHOLE_MAX
 from trio_dynomite.storage.rocksdb.store import RocksStore, open_store
 from trio_dynomite.topology.partitioner import redis_slot
 
@@ -43,6 +44,26 @@ def ks(tmp_path: Path) -> Iterator[StoreKeyspace]:
 def closed(ks: StoreKeyspace) -> None:
     ks.store.close()
     ks.store.disk.database = None
+
+
+@pytest.mark.parametrize("expires_ms", [0, 1 << 50])
+def test_a_huge_string_that_is_written_whole_is_not_read_with_its_header(
+    tmp_path: Path, expires_ms: int
+) -> None:
+    value = Random(2).randbytes(WHOLE_MAX + 1)
+    with closing(opened(tmp_path)) as store:
+        keyspace(store).put(b"k", value, expires_ms)
+        digests = store.slot_digests([SLOT])
+        store.commit()
+
+    with closing(opened(tmp_path)) as store:
+        ks = keyspace(store)
+        assert ks.kind(b"k") == "string"
+        assert store.loaded_bytes < SEGMENT
+        assert (text(store.get(SLOT, b"k")), store.slot_digests([SLOT])) == (value, digests)
+        ks.put(b"k", b"short")
+        store.commit()
+        assert not litter(store)
 
 
 def test_a_change_writes_its_segments_and_survives_a_restart(ks: StoreKeyspace, tmp_path: Path) -> None:

@@ -22,9 +22,9 @@ from trio_dynomite.data.cells import SORTED_SET, Cells, PythonCells
 from trio_dynomite.data.codec import decode_record, encode_record
 from trio_dynomite.data.containers import MEMORY
 from trio_dynomite.data.databases import MARK
-from trio_dynomite.data.long_string import LongString
+from trio_dynomite.data.long_string import LongString, divided
 from trio_dynomite.data.opaque import OpaqueBody
-from trio_dynomite.data.record import COUNTS, EXPIRY, STAMP, VALUE, Record, has_body, newest
+from trio_dynomite.data.record import COUNTS, EXPIRY, STAMP, VALUE, Record, has_body, is_long_string, newest
 from trio_dynomite.data.sizes import weight_of_any
 from trio_dynomite.errors import UnreadableError
 from trio_dynomite.native.cache import Cache
@@ -94,6 +94,7 @@ class Book:
         self._unsettled: set[bytes] = set()
         """The long strings whose changed segments the commit must write."""
         self.packing, self.packed_max, self.elements_max = packing, disk.tuning.packed_size, ELEMENTS_MAX
+        self.whole_max = segments.WHOLE_MAX
         self.notes: dict[bytes, tuple[int, Any]] = {}
         """Of records in the cache: their time in the calendar and their body in containers, if any."""
         self.cache = Cache(table, self, cache_bytes)
@@ -281,6 +282,8 @@ class Book:
                 self._note(name, record)
             elif record is not None and type(record[VALUE]) is LongString:
                 data = self._encode_long(name, record)
+            elif record is not None and is_long_string(record) and len(record[VALUE]) > self.whole_max:
+                data = self._encode_long(name, (record[STAMP], divided(record[VALUE]), *record[EXPIRY:]))
             else:
                 data = None if record is None else encode_record(record)
                 self._note(name, record)

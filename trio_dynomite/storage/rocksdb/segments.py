@@ -23,6 +23,8 @@ from trio_dynomite.storage.rocksdb.containers import DiskContainers
 from trio_dynomite.storage.rocksdb.disk import Disk, Range
 
 SEGMENTED = ord("l")
+WHOLE_MAX = 8 << 20
+"""A longer string gets segments even if it is written whole. Each command on its key reads its header."""
 _header = Struct(">B6sI")
 
 
