@@ -128,9 +128,8 @@ def _why_lookups_are_not_here(router: Router, spec: CommandSpec, args: list[byte
     """Return the error for what SORT's patterns cannot read. GET reads only for the elements within LIMIT."""
     with suppress(CommandError):  # which the command will say, too
         for lookup in spec.lookups:
-            if (
-                refusal := router.keyspace.store.why_unreadable(lookup(router.keyspace, args)[0])
-            ) is not None:
+            keys, _ = lookup(router.keyspace, args)
+            if (refusal := router.keyspace.store.why_unreadable(keys)) is not None:
                 return refusal
     return None
 

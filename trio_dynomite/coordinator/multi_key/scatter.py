@@ -61,13 +61,9 @@ class Part(Request):
         """Take the reply."""
         self.reply = reply
         self.whole.caller.note(self.reading, -1)
-        if (
-            reply
-            and self.whole.waiter is not None
-            and self.lanes is not None
-            and self.lanes.postponed is not None
-        ):
-            self.lanes.postponed.hold(self.whole.waiter, len(reply))  # it may wait long for the other parts
+        postponed = None if self.lanes is None else self.lanes.postponed
+        if reply and postponed is not None and self.whole.waiter is not None:
+            postponed.hold(self.whole.waiter, len(reply))  # it may wait long for the other parts
         self.whole.part_done()
 
 

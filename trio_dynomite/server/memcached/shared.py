@@ -95,8 +95,6 @@ class Shared:
         keyspace = self.server.coordinator.keyspace
         self.hits_before, self.misses_before = keyspace.item_hits, keyspace.item_misses
 
-    # What administrators of Redis see of these clients
-
     def flush_later(self, delay: int) -> None:
         """Delete everything in this many seconds, or at that date; 0: it is done, so cancel a delayed
         flush."""
