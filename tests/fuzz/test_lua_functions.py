@@ -50,7 +50,17 @@ def machines() -> Iterator[list[machine.Machine]]:
     for make_bridge in (bridge, None):
         made.append(
             machine.Machine(
-                True, 64 << 20, lambda: 0.0, lambda level, text: None, {}, 0, make_bridge=make_bridge
+                True,
+                64 << 20,
+                lambda: 0.0,
+                lambda level, text: None,
+                {},
+                0,
+                make_bridge=make_bridge,
+                may_run=lambda args: True,
+                is_futile=lambda seconds: False,
+                quick_clock=lambda: 0.0,
+                growth=lambda: None,
             )
         )
         for name, source in SCRIPTS.items():

@@ -310,6 +310,7 @@ def test_rocksdb_store_detects_writes_lost_from_its_write_ahead_log(
         return evolve(plain, rocksdb=evolve(plain.rocksdb, durability=durability))
 
     first = store_maker(settings("running"), NODE)(SLOTS)
+    first.sync_now = lambda: None  # it is told below what is synced
     first.metadata.keep_members(MEMBERS)
     for number in range(100):
         first.set(SLOTS.slot(b"key"), b"key", (number + 1, b"x" * 1000, 0, 0, None))

@@ -55,6 +55,7 @@ def settings_of(folder: Path, durability: str) -> Settings:
 def opened(folder: Path, durability: str) -> RocksStore:
     store = store_maker(settings_of(folder, durability), NODE)(SLOTS)
     assert isinstance(store, RocksStore)
+    store.sync_now = lambda: None  # these tests say themselves what is synced
     return store
 
 
