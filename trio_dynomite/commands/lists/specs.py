@@ -47,7 +47,7 @@ LIST_SPECS: tuple[CommandSpec, ...] = (
     _spec("lindex", 3, "readonly", lists.lindex, uses=uses.index),
     _spec("lset", 4, "write denyoom", lists.lset, uses=uses.index, builds=False),
     _spec("lrange", 4, "readonly", lists.lrange, uses=ranks),
-    _spec("ltrim", 4, "write", lists.ltrim, builds=False),
+    _spec("ltrim", 4, "write", lists.ltrim, uses=uses.trim, builds=False),
     _pushes("linsert", 5, "write denyoom", search.linsert, uses=at_once(uses.linsert), builds=False),
     _spec("lrem", 4, "write", search.lrem, uses=at_once(uses.lrem), builds=False),
     _spec("lpos", -3, "readonly", search.lpos, uses=at_once(uses.lpos)),

@@ -5,7 +5,7 @@ from trio_dynomite.commands.numeric import integer_argument
 from trio_dynomite.commands.options import mpop_arguments
 from trio_dynomite.commands.spec import UsesOf
 from trio_dynomite.commands.uses import span
-from trio_dynomite.data.uses import ALL, Pop, Search, Uses
+from trio_dynomite.data.uses import ALL, Pop, Search, Span, Uses
 
 
 def pop(*, is_left: bool) -> UsesOf:
@@ -41,6 +41,14 @@ def lrem(args: list[bytes]) -> Uses:
 def move(args: list[bytes]) -> Uses:
     """The end of the source that an argument names."""
     return [(args[1], Pop(1, args[3].upper() == b"LEFT"))]
+
+
+def trim(args: list[bytes]) -> Uses:
+    """What LTRIM removes, which an undo must keep. A list that is capped at a length usually loses one."""
+    start, stop = integer_argument(args[2]), integer_argument(args[3])
+    left = Pop(start, is_left=True) if start >= 0 else Span(0, 0)
+    right = Pop(-stop - 1, is_left=False) if stop < 0 else Span(-1, -1)
+    return [(args[1], left), (args[1], right)]
 
 
 def index(args: list[bytes]) -> Uses:

@@ -32,8 +32,10 @@ from trio_dynomite.storage.rocksdb.ranges import Pace, Ranges
 
 _BATCH_MAX, _LARGE = 256, 64
 """Only a disk that needs no waiting gets large batches."""
-_FIRST, _WAITER_BYTES = 16, 16 << 20
-"""So many of a waiter's records come first. Of the others, as many follow as seem to fit into these bytes."""
+_FIRST = 16
+"""At most so many of a waiter's records come first. Of the others, as many follow as seem to fit."""
+_SHARES, _SHARE_MIN = 4, 1 << 20
+"""They fit into a share of the cache. More would push each other out before they are used."""
 _BATCH_S = 0.002
 """How long a batch should take."""
 _CROWD, _SHARED_MAX = 12, 3
@@ -61,11 +63,12 @@ class _Waiter:
     then: Callable[[], None]
     used: Callable[[], Used] | None
     """None: the elements were asked for."""
+    first: int
+    others: Sequence[bytes]
+    """The missing records behind the `first` ones."""
+    filled_before: int
     ranges: Iterable[Range | None] | None = None
     """None: it walks through no body, or has had its turn."""
-    others: Sequence[bytes] = ()
-    """The missing records behind the first ones."""
-    filled_before: int = 0
     batches: int = 0
 
 
@@ -116,6 +119,8 @@ class Fetcher:
     _fetched_before: int = 0
     _filled: int = 0
     """Bytes of all records that were fetched."""
+    _first: int = _FIRST
+    """How many records come first: fewer after large ones."""
     _has_found: bool = False
     """Whether such a request has read in this turn."""
     _read_s: float = 2 * _STOP_S
@@ -159,9 +164,9 @@ class Fetcher:
         missing = self.cache.missing(names)
         if used is None and not missing:
             return True
-        waiter = _Waiter(names, then, used, others=missing[_FIRST:], filled_before=self._filled)
+        waiter = _Waiter(names, then, used, self._first, missing[self._first :], self._filled)
         self.is_used = True
-        return self._has_records(waiter, missing[:_FIRST]) and self._has_rest(waiter)
+        return self._has_records(waiter, missing[: waiter.first]) and self._has_rest(waiter)
 
     def _has_records(self, waiter: _Waiter, missing: list[bytes]) -> bool:
         if missing and (self._served or self.headers.pending):
@@ -180,8 +185,10 @@ class Fetcher:
         others, waiter.others = waiter.others, ()
         if not others or self.reader is None or self.disk.error is not None:
             return True
-        fitting = _FIRST * _WAITER_BYTES // (self._filled - waiter.filled_before + 1)
-        return self._has_records(waiter, self.cache.missing(others[: max(fitting - _FIRST, 0)]))
+        share = max(self.cache.bytes_max // _SHARES, _SHARE_MIN)
+        fitting = waiter.first * share // (self._filled - waiter.filled_before + 1)
+        self._first = min(max(fitting, 1), _FIRST)
+        return self._has_records(waiter, self.cache.missing(others[: max(fitting - waiter.first, 0)]))
 
     def _has_entries(self, waiter: _Waiter) -> bool:
         find, waiter.used = waiter.used, None

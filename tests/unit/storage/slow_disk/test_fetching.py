@@ -67,22 +67,23 @@ def test_key_named_twice_is_not_prefetched_once_it_is_in_memory(
     assert simulation.ask(HOME, Level.DC_ONE, b"GET", b"k") == b"$3\r\nnew\r\n"
 
 
-@pytest.mark.parametrize(("size", "fetched"), [(100, 100), (300_000, 55)])
+@pytest.mark.parametrize(("size", "fetched"), [(100, [100, 100]), (30_000, [34, 34]), (300_000, [16, 3])])
 def test_only_the_first_of_many_large_records_are_prefetched(
-    uses_core: bool, size: int, fetched: int
+    uses_core: bool, size: int, fetched: list[int]
 ) -> None:
     simulation, keys = a_cluster([1], uses_core), [b"%d" % number for number in range(100)]
     for key in keys:
         simulation.ask(HOME, Level.DC_ONE, b"SET", key, b"x" * size)
-    store = store_of(simulation)
-    store._book.forget()
-    before, seen = store.fetcher.fetched, []
+    store, seen = store_of(simulation), []
 
-    assert not store.when_here(keys, lambda: seen.append(store.fetcher.fetched - before))
-    store.commit()
-    simulation.run_for(100 * READ_S)
+    for _ in fetched:
+        store._book.forget()
+        store.fetcher.fetched = 0
+        assert not store.when_here(keys, lambda: seen.append(store.fetcher.fetched))
+        store.commit()
+        simulation.run_for(100 * READ_S)
 
-    assert seen == [fetched]
+    assert seen == fetched
 
 
 ON_ELEMENTS: dict[str, Any] = {
