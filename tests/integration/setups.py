@@ -56,8 +56,9 @@ class Setup:
         first, name = self.nodes[0], f"node{len(self.nodes) + 1}"
         port = first.port + _PORTS_OF_NODE * len(self.nodes)
         seed = f"{first.host}:{first.peer_port}"
-        self.run("join", seed, "--rack", rack, "--name", name, "--port", port, "--no-start")
+        self.run("join", seed, "--rack", rack, "--name", name, "--base-port", port, "--no-start")
         (node,) = self._nodes_of(f"{name}.toml")
+        assert node.port == port, "no other port is held"
         self.nodes.append(node)
         node.start()
         node.wait_ready()
