@@ -243,5 +243,5 @@ def _takes_over(coordinator: Coordinator, peer: Peer) -> bool:
 
 
 def _lost_hints(coordinator: Coordinator, peer: Peer) -> bool:
-    can_repair = peer.is_open and coordinator.store.capabilities.is_scannable
+    can_repair = peer.is_open and coordinator.roster.settings.copies
     return can_repair and peer.hints.is_incomplete and not coordinator.cluster.identity.is_durable

@@ -28,7 +28,7 @@ class UnfinishedRestore:
 
     def _look(self) -> None:
         coordinator, store, self._is_fetching = self.coordinator, self.coordinator.store, False
-        serves = coordinator.own.fitness.may_serve and store.capabilities.is_scannable
+        serves = coordinator.own.fitness.may_serve and coordinator.roster.settings.copies
         if not (serves and coordinator.table.of_key(RESTORING).is_primary):
             self._backup = ""
         elif not store.when_here([RESTORING], self._look):

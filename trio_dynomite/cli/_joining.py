@@ -11,7 +11,6 @@ from trio_dynomite.cli import _moves, _program
 from trio_dynomite.cli._nodes import settings
 from trio_dynomite.cli._ports import FIRST_PORT, are_free
 from trio_dynomite.cli._running import DONE, MISUSE, RefusedError
-from trio_dynomite.model import ENGINES
 
 if TYPE_CHECKING:
     from trio_dynomite.config import Settings
@@ -173,10 +172,12 @@ def _own_host(seed: tuple[str, int]) -> str:
 
 def _of_other_engines(engine: str) -> list[tuple[str, str]]:
     """The settings that a file may have only if it lists a node with another engine."""
-    if ENGINES[engine].is_in_memory:
+    from trio_dynomite.config.kinds import MEMORY, SERVED
+
+    if engine == MEMORY:
         return [("rocksdb", "backup_every")]
     not_on_servers = [("limits", "max_memory"), ("repair", "read_chance")]
-    return [("storage", "snapshot_every"), *(not_on_servers if ENGINES[engine].is_remote else [])]
+    return [("storage", "snapshot_every"), *(not_on_servers if engine in SERVED else [])]
 
 
 def _write(path: Path, source: Path, seeds: list[tuple[str, int]], node: dict[str, Any], engine: str) -> None:

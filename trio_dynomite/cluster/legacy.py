@@ -30,7 +30,7 @@ class OldData:
     @classmethod
     def of(cls, store: Store, node: Node, *, has_founders: bool) -> OldData:
         """Examine an open store."""
-        has_run = store.is_restored or (store.capabilities.is_scannable and has_founders)
+        has_run = store.is_restored or (has_founders and not store.why_unlisted)
         if store.last_members or not has_run:
             return cls()
         return cls(lacks_members=True, had_others=has_founders or has_other_authors(store, node.id))

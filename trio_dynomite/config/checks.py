@@ -32,7 +32,7 @@ from trio_dynomite.config.settings import (
 from trio_dynomite.config.sources import Problem
 from trio_dynomite.errors import ConfigError, ConfigProblem
 from trio_dynomite.membership.seeds import DnsSeeds, HttpSeeds
-from trio_dynomite.model import ENGINES, Level, node_id
+from trio_dynomite.model import Level, node_id
 from trio_dynomite.topology import homes
 from trio_dynomite.topology.cluster_map import WEIGHT_MAX
 
@@ -69,11 +69,10 @@ def check_gossip(gossip: Gossip) -> Iterator[Problem]:
 def check_storage(storage: Storage, nodes: Numbered = ()) -> Iterator[Problem]:
     """Check that the storage engines fit together."""
     engines = _engines(storage, nodes)
-    in_memory = any(ENGINES[engine].is_in_memory for engine in engines)
     if kinds.MEMCACHED in engines and len(engines) > 1:
         why = "memcached keeps strings only, and others could not rely on it: all nodes use it, or none"
         yield ("storage", "engine"), why
-    if storage.snapshot_every and not in_memory:
+    if storage.snapshot_every and kinds.MEMORY not in engines:
         yield ("storage", "snapshot_every"), f"{_must_be_zero(engines)}: snapshots are of what is in memory"
 
 
@@ -234,14 +233,14 @@ def install_command(package: str) -> str:
 def check_memory(storage: Storage, limits: Limits, nodes: Numbered = ()) -> Iterator[Problem]:
     """Check that `max_memory` is only set for nodes that have keys or indexes in their own memory."""
     engines = _engines(storage, nodes)
-    if limits.max_memory and all(ENGINES[engine].is_remote for engine in engines):
+    if limits.max_memory and engines.issubset(kinds.SERVED):
         yield ("limits", "max_memory"), f"{_must_be_zero(engines)}: it is about data in a node's own memory"
 
 
 def check_repair(repair: Repair, storage: Storage, nodes: Numbered = ()) -> Iterator[Problem]:
     """Check that `read_chance` is only set for storage in the node."""
     engines = _engines(storage, nodes)
-    if repair.read_chance and all(ENGINES[engine].is_remote for engine in engines):
+    if repair.read_chance and engines.issubset(kinds.SERVED):
         yield (
             ("repair", "read_chance"),
             f"{_must_be_zero(engines)}: it is about records that a node has itself",

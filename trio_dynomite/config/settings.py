@@ -364,9 +364,9 @@ class Settings:
         """As they are for node `name`, with its own engine and server. Raises KeyError."""
         node = self.node(name)
         storage, limits = evolve(self.storage, engine=self.engine_of(node)), self.limits
-        if not ENGINES[storage.engine].is_in_memory:
+        if storage.engine != kinds.MEMORY:
             storage = evolve(storage, snapshot_every=0.0)
-        if ENGINES[storage.engine].is_remote:
+        if storage.engine in kinds.SERVED:
             limits = evolve(limits, max_memory=0)
         address = node.storage_address
         redis, memcached = self.redis, self.memcached

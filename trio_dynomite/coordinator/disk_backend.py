@@ -11,7 +11,7 @@ That costs time, and the native core cannot do it. So it begins when such a requ
 from collections.abc import Callable
 from functools import partial
 from math import inf
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, ClassVar
 
 from attrs import define, field
 
@@ -89,6 +89,7 @@ class DiskBackend(Backend):
     """Holds the requests of one node that find more on its disk than they name."""
 
     coordinator: Coordinator
+    prefetches: ClassVar[bool] = True
     _fetcher: Fetcher = field(init=False)
     _held: dict[_Run, Forward] = field(factory=dict, init=False)
     _is_looking_up: bool = field(default=False, init=False)

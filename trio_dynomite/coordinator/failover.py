@@ -195,8 +195,6 @@ class Failover:
         self.on_replica_sets()
 
     def _lacks_keys(self, replica_set: ReplicaSet) -> bool:
-        """A node that starts serves nothing anyway, and a store that cannot be scanned never copies."""
-        can_copy = (
-            self.roster.has_served and replica_set.is_replica and self.roster.store.capabilities.is_scannable
-        )
+        """A node that starts serves nothing anyway, and a cache never copies."""
+        can_copy = self.roster.has_served and replica_set.is_replica and self.roster.settings.copies
         return can_copy and self.own.state_of(replica_set.spans) is RangeState.MISSING

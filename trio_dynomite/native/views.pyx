@@ -270,7 +270,7 @@ cdef class Access:
     def patch(self, bytes key not None, *operation) -> None:
         cdef Site site = self._site_of(key)
         # In segments, a long string is not copied for an undo, or whenever else Python looks at its record.
-        if not is_plain(site.entry) or (site.entry.value_size > LONG and not self.store.capabilities.is_remote):
+        if not is_plain(site.entry) or (site.entry.value_size > LONG and self.store.divides):
             self.python.patch(self.host, key, *operation)
             return
         cdef bytes piece = operation[-1]

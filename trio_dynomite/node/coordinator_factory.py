@@ -118,11 +118,11 @@ def build_coordinator(
     coordinator.cluster.members.table.known_map.note_weights({one.name: one.weight for one in settings.nodes})
     if settings.cluster.seeds is not None:
         coordinator.cluster.members.discovery.open(settings.timeouts.warm_up)
-    if store.capabilities.is_scannable:  # otherwise replicas cannot be compared
+    if roster_settings.copies:
         coordinator.repair.interval_s = settings.repair.interval
         coordinator.repair.repairing.rate = settings.repair.rate
         coordinator.repair.tombstones.grace_s = settings.repair.tombstone_grace
-    if settings.repair.read_chance and not store.capabilities.is_remote:
+    if settings.repair.read_chance and not coordinator.router.backend.holds_any:
         coordinator.router.read_repair = ReadRepair(
             coordinator.quorums.comparing, rng, settings.repair.read_chance
         )
@@ -133,7 +133,7 @@ def build_coordinator(
 def _limit_memory(coordinator: Coordinator, settings: Settings) -> None:
     """Keys on a disk have no limit, but their indexes are in memory."""
     limit = settings.limits.max_memory
-    if coordinator.store.capabilities.is_on_disk:
+    if not coordinator.store.evicts:
         coordinator.eviction.index_limit, limit = limit, 0
     coordinator.eviction.configure(limit=limit, policy=settings.memory_policy)
 
@@ -173,9 +173,8 @@ def _make_coordinator(
 
 
 def _set_limits(keyspace: StoreKeyspace, settings: Settings) -> None:
-    is_in_memory = keyspace.store.capabilities.is_in_memory
     keyspace.string_max = min(keyspace.string_max, settings.string_max)
-    keyspace.copy_max = busy.copy_max(settings.timeouts.down_after, is_in_memory=is_in_memory)
+    keyspace.copy_max = busy.copy_max(keyspace.store.copy_max, settings.timeouts.down_after)
 
 
 def _roster_settings(
@@ -193,6 +192,7 @@ def _roster_settings(
         primaries=cluster.primaries or AUTO,
         states_primaries=cluster.primaries is not None,
         stated_home=settings.homes.rules.default if may_have_homes else NO_HOME,
+        copies=able.is_scannable,
         has_tokens=has_tokens,
         weight=node.weight,
         rack_size=rack_size,

@@ -65,6 +65,7 @@ from trio_dynomite.server.server import Server
 from trio_dynomite.server.statistics.memory import resident_bytes
 from trio_dynomite.storage.files import disk_space
 from trio_dynomite.storage.last_run import update_write_counter
+from trio_dynomite.storage.on_server import OnServer
 from trio_dynomite.storage.start import FIRST_NOTE_S, NOTE_S
 from trio_dynomite.storage.users_file import read_users, write_users
 
@@ -198,7 +199,7 @@ class NodeProcess:
 
     def _make_storage(self) -> StorageSession | None:
         """Make the session with the storage server, if the node has one."""
-        if not self.coordinator.store.capabilities.is_remote:
+        if not isinstance(self.coordinator.store, OnServer):
             return None
         from trio_dynomite.node.storage_session import open_session
 
@@ -423,10 +424,10 @@ class NodeProcess:
             task_status.started()
             task_status = trio.TASK_STATUS_IGNORED
             await self.is_normal.wait()
-        able, write_counter = self.coordinator.store.capabilities, self.coordinator.store.write_counter
+        store, write_counter = self.coordinator.store, self.coordinator.store.write_counter
         self._has_noted_start = True
         await self._note_run(has_stopped=False)
-        if write_counter or (able.is_remote and able.is_scannable and uses_files(self.settings)):
+        if write_counter or (store.can_lose_keys and not store.why_unlisted and uses_files(self.settings)):
             self.services.start_soon("witness notes", partial(self._note_write_counter, write_counter))
         task_status.started()
 

@@ -251,7 +251,7 @@ class Indexer:
 
     def _read_ahead(self, keys: list[bytes]) -> Work:
         store = self.coordinator.store
-        if store.capabilities.is_on_disk:
+        if store.fetches:
             names, fields = [name_of(0, key) for key in keys], list(self.definition.sources)
             if not store.when_here(names, self._go_on, [(name, fields) for name in names]):
                 yield Pause.DISK

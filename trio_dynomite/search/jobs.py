@@ -123,7 +123,7 @@ class Jobs:
     def _wait_for_rows(self, job: Job, rows: list[Row]) -> Work:
         """Let the other searches go on until the disk has read some documents."""
         store = self.coordinator.store
-        if store.capabilities.is_on_disk:
+        if store.fetches:
             names, has_come = [name_of(0, row.key) for row in rows], list[bool]()
 
             def arrived() -> None:

@@ -14,11 +14,6 @@ from trio_dynomite.errors import CommandError
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.coordinator import Coordinator
 
-_NO_LIST = (
-    "ERR this cluster's storage has only database 0, because it cannot list its keys"
-    " (memcached, or a plain cache); use database 0"
-)
-
 
 @frozen
 class Databases:
@@ -32,8 +27,8 @@ class Databases:
         number = integer_argument(word)
         if not 0 <= number < min(self.count, HIDDEN):
             raise CommandError(DB_OUT_OF_RANGE)
-        if number and not self.coordinator.store.capabilities.is_scannable:
-            raise CommandError(_NO_LIST)
+        if number and (why := self.coordinator.store.why_unlisted):
+            raise CommandError(f"ERR {why}, so it has only database 0")
         return number
 
     def of_each(self, database: int, requests: list[Request]) -> list[int]:

@@ -182,7 +182,7 @@ class NativeServer:
         """As `Store.when_here`, with the elements of these requests. `go_on` is called early if a storage
         server is late."""
         coordinator, wait = self.server.coordinator, object()
-        if not coordinator.store.capabilities.is_remote:
+        if not coordinator.router.backend.holds_any:
             return coordinator.store.when_here(keys, go_on, uses_of(requests) if requests else ())
         if coordinator.store.when_here(keys, partial(self._end_wait, wait)):
             return True
@@ -270,7 +270,7 @@ class NativeServer:
         if resumed := self.core.resumed:
             clients = resumed[:]
             resumed.clear()
-            if not self.server.coordinator.store.capabilities.is_in_memory and self._learn():
+            if self.server.coordinator.store.fetches and self._learn():
                 clients = self.core.resume(clients, self.fail)
             for client in clients:
                 try:

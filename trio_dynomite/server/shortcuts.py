@@ -83,7 +83,7 @@ def _queue(session: Session, args: list[bytes]) -> bytes | None:
 def _watch(session: Session, args: list[bytes]) -> bytes | None:
     coordinator, level = session.server.coordinator, session.connection.write_level
     keys, keyspace = transaction.unwatched(session, args), coordinator.keyspace
-    if keyspace.wants_events or keyspace.store.capabilities.is_remote or not keys:
+    if keyspace.wants_events or coordinator.router.backend.holds_any or not keys:
         return None
     router = session.server.homes.router(session.connection, [VERSIONS], keys)
     replica_sets = router.table.of_keys(keys)

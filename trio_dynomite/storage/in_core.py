@@ -15,6 +15,7 @@ from trio_dynomite.native import records
 from trio_dynomite.native.keyspace import Keyspace
 from trio_dynomite.native.merging import Merger
 from trio_dynomite.native.records import Table
+from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.native_bodies import NativeBodies
 from trio_dynomite.storage.store import Question, Store
@@ -42,6 +43,11 @@ class InCore(Store):
         self.merger = Merger(table, self, self._bodies, self._merge_other)
         self.strings = Keyspace(table)
         self.strings.merger = self.merger
+
+    @property
+    def abilities(self) -> int:
+        """As in `Store`."""
+        return super().abilities | Ability.ANY_GROUPS
 
     @property
     def containers(self) -> Containers:

@@ -420,7 +420,7 @@ class StoreKeyspace(Reads):
             value = effect.patched(text(old), op, may_divide=False)
             self.put_built(key, joined(value), old[EXPIRES], client_flags(old))
             return
-        value = effect.patched(old[VALUE], op, may_divide=not self.store.capabilities.is_remote)
+        value = effect.patched(old[VALUE], op, may_divide=self.store.divides)
         store, stamp = self.store, self.clock.next()
         if self.effects is not None and isinstance(value, LongString):
             if store.rollback_log.is_on:
@@ -431,7 +431,7 @@ class StoreKeyspace(Reads):
 
     def set_range(self, key: bytes, size: int | None, offset: int, piece: bytes) -> None:
         """Write a piece into the string of `size` bytes at `key`; None: it is absent."""
-        if (size or 0) <= LONG and offset > GAP_MAX and not self.store.capabilities.is_remote:
+        if (size or 0) <= LONG and offset > GAP_MAX and self.store.divides:
             # On every replica, a patch divides only a string that is long already.
             self.set_range(key, size, LONG, b"\0")
         elif size is None:

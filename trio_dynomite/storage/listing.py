@@ -161,6 +161,10 @@ class Listing(Dates):
         """Return how many records `tally` must read for a slot."""
         return len(self.records[slot])
 
+    def count_ahead(self, slots: range, now_ms: int) -> bool:
+        """Count some of these slots, if one turn is too short to `tally` all. Return whether it did."""
+        return False
+
     def tally(self, slots: Sequence[int], now_ms: int) -> Mapping[int, Tally]:
         """Count the keys of each numbered database in some slots."""
         found: dict[int, Tally] = {}

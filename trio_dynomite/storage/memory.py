@@ -32,6 +32,8 @@ class MemoryStore(Store):
     """Records in a dictionary for each slot. No node keeps its keys so."""
 
     capabilities: ClassVar[Capabilities] = ENGINES["memory"]
+    evicts: ClassVar[bool] = True
+    copy_max: ClassVar[int] = 50_000_000
     records: list[dict[bytes, Record]] = field(init=False)
     expiry_index: ExpiryIndex = field(factory=ExpiryIndex)
 

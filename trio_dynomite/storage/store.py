@@ -71,7 +71,7 @@ from trio_dynomite.data.uses import Uses, uses_of_effects
 from trio_dynomite.errors import UnreadableError
 from trio_dynomite.model import Capabilities
 from trio_dynomite.native.usage import Usage
-from trio_dynomite.protocol.frames import decode_effects
+from trio_dynomite.protocol.frames import Ability, decode_effects
 from trio_dynomite.storage.contract import KEYS_A_STEP, SLOTS, NameLists, hash_of
 from trio_dynomite.storage.expiry_index import Calendar, ExpiryIndex
 from trio_dynomite.storage.gate import Gate
@@ -87,6 +87,7 @@ Question = bytes | list[bytes]
 """A key, or several keys with a joint digest."""
 OUTDATED = -1
 """Stands for the lower horizon of a replica that went back in time, and may lack deletions before ours."""
+_UNLISTED = "this cluster's storage cannot list its keys (memcached, or a plain cache)"
 
 
 @define(repr=False)
@@ -94,6 +95,24 @@ class Store(Listing):
     """The records of one node. Not safe across threads."""
 
     capabilities: ClassVar[Capabilities] = Capabilities()
+    fetches: ClassVar[bool] = False
+    """Whether records may have to be fetched before they are used, and are stored only by `commit`."""
+    read_cost: ClassVar[int] = 1
+    """How many times as much it costs to walk through records as in memory."""
+    divides: ClassVar[bool] = True
+    """Whether it can read and write parts of a huge slot, and segments of a long string."""
+    evicts: ClassVar[bool] = False
+    """Whether its records count against `limits.max_memory`. Other stores keep `storage.reserve` free."""
+    can_lose_keys: ClassVar[bool] = False
+    """Whether keys can vanish or go back in time without a write."""
+    counted_policies: ClassVar[tuple[str, ...]] = ("lru", "lfu")
+    """The policies for which the node counts the uses of keys."""
+    copy_max: ClassVar[int] = 5_000_000
+    """The elements that a slow machine copies while its peers wait for it (`liveness/busy.py`)."""
+    medium: ClassVar[str] = " to its disk"
+    """Where it cannot write, for an error."""
+    why_starting: ClassVar[str] = ""
+    """The problem of a node that has not begun to join."""
     slot_of: Callable[[bytes], int]
     sums: list[int] = field(init=False)
     """For each slot, the digest sum. Compare modulo 2**192."""
@@ -178,6 +197,27 @@ class Store(Listing):
     def __attrs_post_init__(self) -> None:
         self.sums, self.dead = [0] * SLOTS, [0] * SLOTS
         self.flush_stamps, self.horizons, self.absent_at = [0] * SLOTS, [0] * SLOTS, [0] * SLOTS
+
+    @property
+    def abilities(self) -> int:
+        """The bits of `Ability` that depend on storage."""
+        able, abilities = self.capabilities, 0
+        if not able.is_remote:  # a storage server lists only whole slots, and can change records by itself
+            abilities |= Ability.PARTS | Ability.SEARCH
+        if able.is_scannable:  # caches cannot copy a primary's records
+            abilities |= Ability.QUORUM_FRAMES | Ability.REQUEST_IDS | Ability.MESSAGE_RECORDS
+            abilities |= Ability.KEY_LOCKS | Ability.EXCERPTS
+        return abilities
+
+    @property
+    def why_unlisted(self) -> str:
+        """Why it cannot list its keys; "" if it can."""
+        return "" if self.capabilities.is_scannable else _UNLISTED
+
+    @property
+    def is_empty(self) -> bool:
+        """Whether it is known to have no records."""
+        return self.capabilities.is_scannable and not any(map(len, self.records))
 
     @property
     def peer_gate(self) -> Gate | None:
@@ -367,8 +407,8 @@ class Store(Listing):
         return most
 
     def is_huge(self, slot: int) -> bool:
-        """Whether a slot should be read in steps (`keys`). A remote store can only open it as a whole."""
-        return len(self.records[slot]) > KEYS_A_STEP and not self.capabilities.is_remote
+        """Whether a slot should be read in steps (`keys`)."""
+        return len(self.records[slot]) > KEYS_A_STEP and self.divides
 
     def keys(self, slot: int) -> Iterator[bytes]:
         """Iterate over a slot's keys, in any number of turns. New and removed ones may be included or not."""
@@ -641,11 +681,10 @@ class Store(Listing):
         if expires_ms and kind in elements.ACTS:
             self.dated_fields += len(payload)
         before = self.digest_here(slot, key)
-        may_divide = not self.capabilities.is_remote
         new = effect.apply(
-            old, kind, stamp, payload, expires_ms, horizon, self.containers, may_divide=may_divide
+            old, kind, stamp, payload, expires_ms, horizon, self.containers, may_divide=self.divides
         )
-        if kind == PATCH and may_divide and (new is None or stamp < old[STAMP]):
+        if kind == PATCH and self.divides and (new is None or stamp < old[STAMP]):
             self._divide(slot, key, old)
         if new is None:
             return False

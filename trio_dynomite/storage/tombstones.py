@@ -49,10 +49,12 @@ def slots_with_garbage(store: Store) -> set[int]:
 
 
 def worth_reading(store: Store, slots: set[int], records_max: int) -> set[int]:
-    """Return those of some slots on disk whose tombstones should be collected now.
+    """Return those of some slots whose tombstones should be collected now.
 
-    Finding them reads the whole slot. Slots with few tombstones take turns, up to about `records_max`
-    records; otherwise a few deletions would make each round read the whole disk."""
+    On disk, finding them reads the whole slot. Slots with few tombstones take turns, up to about
+    `records_max` records; otherwise a few deletions would make each round read the whole disk."""
+    if not store.capabilities.is_on_disk:
+        return slots
     chosen = set()
     for slot in sorted(slots, key=store.horizons.__getitem__):
         size = len(store.records[slot])

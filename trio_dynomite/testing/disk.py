@@ -18,6 +18,7 @@ from trio_dynomite.data.record import newest
 from trio_dynomite.storage import snapshot
 from trio_dynomite.storage.memory import MemoryStore
 from trio_dynomite.storage.metadata import Item
+from trio_dynomite.storage.on_server import OnServer
 from trio_dynomite.storage.start import BEHIND, COMPLETE, LastRun, Start
 from trio_dynomite.storage.store import Store
 from trio_dynomite.storage.watched import Watched
@@ -84,13 +85,13 @@ class SimDirectory:
         """Make a store, and tell it what the files say."""
         store = make(partitioner)
         store.metadata.on_members = partial(setattr, self, "members")
-        if store.capabilities.is_remote:
+        if isinstance(store, OnServer):
             copy = self.members
         else:
             copy, store.metadata.members = b"", self.members or store.metadata.members
         start = evolve(store.start, has_lost_data=self.has_damaged)
         store.start = start.after(self.last, copy, engine="", place="", boot="")
-        if not (store.capabilities.is_remote or store.metadata.identity):
+        if not (isinstance(store, OnServer) or store.metadata.identity):
             store.start = store.start.without_snapshot(self.members)
         return store
 

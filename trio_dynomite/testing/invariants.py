@@ -86,7 +86,7 @@ class Invariants:
 
     def _check_latecomers(self) -> None:
         latecomers, store = self.coordinator.cluster.horizons.latecomers(), self.coordinator.store
-        if latecomers != self._latecomers and store.capabilities.is_scannable:
+        if latecomers != self._latecomers and not store.why_unlisted:
             self._latecomers, stored = latecomers, msgspec.msgpack.decode(store.metadata.identity)
             self._require(stored["unknown_until"] == dict(latecomers), "horizon.py: latecomers are stored")
 
@@ -96,7 +96,7 @@ class Invariants:
             replica_set.is_replica and own.state is NodeState.NORMAL,
             "failover.py: a primary is a serving replica",
         )
-        if own.data.missing and self.coordinator.store.capabilities.is_scannable:
+        if own.data.missing and not self.coordinator.store.why_unlisted:
             self._require(
                 own.state_of(replica_set.spans) is not RangeState.MISSING,
                 "replica_state.py: no write runs on a missing range",

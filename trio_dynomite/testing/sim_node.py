@@ -244,7 +244,9 @@ class SimNode:
         cluster.members.on_joined = lambda peer: self._connect_later(peer, 0.001)
 
     def _listed_with_storage(self) -> set[str]:
-        """The nodes of its file that have a disk or a server. Of others, a real node knows nothing."""
+        """The nodes of its file that have a disk or a Redis. Of others, a real node knows nothing."""
+        if not self.coordinator.roster.settings.copies:
+            return set()
         stored = {one.alias or one.name for one in self.simulation.nodes.values() if one.disk or one.server}
         return stored.intersection([one.name for one in self.settings.nodes])
 

@@ -189,7 +189,7 @@ def test_former_transaction_coordinator_returns_a_request_with_an_extended_deadl
     simulation.run_for(2.5)
     (waiting,) = simulation.nodes[second].coordinator.router.locks.txn_coordinator._queue
     assert isinstance(waiting, job.Job)
-    waiting.lanes = Lanes(is_remote=True)  # as at a second attempt, which may be passed on
+    waiting.lanes = Lanes(is_of_peer=True)  # as at a second attempt, which may be passed on
 
     simulation.restart(first)
     queue = simulation.nodes[first].coordinator.router.locks.txn_coordinator

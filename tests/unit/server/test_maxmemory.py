@@ -8,7 +8,6 @@ from attrs import evolve
 from tests.unit.server.answers_subject import Client, Subject, make_subject
 from trio_dynomite.config import Storage
 from trio_dynomite.coordinator.limits.eviction import OOM
-from trio_dynomite.model import ENGINES
 from trio_dynomite.storage.expiry import expire
 from trio_dynomite.storage.memory import MemoryStore
 
@@ -60,7 +59,7 @@ def test_config_get_returns_maxmemory_parameters_as_they_were_set(client: Client
 def test_config_set_maxmemory_is_refused_with_rocksdb(
     client: Client, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(MemoryStore, "capabilities", ENGINES["rocksdb"])
+    monkeypatch.setattr(MemoryStore, "evicts", False)
     server = client.connection.session.server
     server.settings = evolve(server.settings, storage=Storage(engine="rocksdb"))
     assert "has no meaning" in client.error("CONFIG", "SET", "maxmemory", "1gb")

@@ -99,18 +99,14 @@ class Creation:
     # What this node can tell
 
     @property
-    def _keeps_data(self) -> bool:
-        return self.identity.is_durable and self.roster.store.capabilities.is_scannable
-
-    @property
     def is_cache(self) -> bool:
         """Whether no member keeps data that another could copy."""
-        return not (self.roster.store.capabilities.is_scannable and self.members.stored.does_any_keep_data)
+        return not (self.roster.settings.copies and self.members.stored.does_any_keep_data)
 
     @property
     def _is_empty(self) -> bool:
         store = self.roster.store
-        has_records = store.capabilities.is_scannable and not self.roster.replica.is_empty
+        has_records = self.roster.settings.copies and not store.is_empty
         return self.members.table.data_ring.ring is None and not (has_records or store.start.other_data)
 
     def _absent(self) -> list[str]:
@@ -140,7 +136,7 @@ class Creation:
             return ""
         if self.identity.founders or self.members.discovery.has_had_data:
             return f"{self.identity.name} has been in a cluster"
-        return self.why_only_by_command() if self._keeps_data else ""
+        return self.why_only_by_command() if self.identity.is_durable else ""
 
     def _founder(self) -> Founder:
         table = self.members.table
@@ -193,7 +189,7 @@ class Creation:
         if self.recorded:
             self.keep_record()
         now_s, table = self.roster.turn.mono_s, self.members.table
-        lacks_id = not self.identity.founders and (self._keeps_data or bool(self.roster.peers))
+        lacks_id = not self.identity.founders and (self.identity.is_durable or bool(self.roster.peers))
         has_ring = table.is_introduced or table.does_any_serve
         lacks_ring = not has_ring and (self.is_cache or self.identity.is_founder)
         if not (lacks_id or lacks_ring) or self._is_asking or now_s < self._next_s:
@@ -236,7 +232,8 @@ class Creation:
         if not (has_owner or self.members.discovery.take_default_token()):
             return _NO_OWNER
         self.members.discovery.introduce(CREATED)
-        if not self._absent() and (self._keeps_data or len(answers) > 1):  # a lone cache may meet its cluster
+        is_lone_cache = not self.identity.is_durable and len(answers) <= 1  # it may still meet its cluster
+        if not (self._absent() or is_lone_cache):
             self._found(frozenset([one.data for one in answers.values()]))
         return ""
 

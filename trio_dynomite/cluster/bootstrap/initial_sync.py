@@ -68,7 +68,7 @@ class InitialSync:
         roster, own = self.roster, self.roster.own
         slots, missing = roster.replica.own_slots(), self.data_ring.missing_slots(own.ring)
         if slots != held or has_new_replicas or own.fitness.lacks_data:
-            is_serving = roster.has_served and roster.store.capabilities.is_scannable
+            is_serving = roster.has_served and roster.settings.copies
             own.data = own.data.ring_changed(missing, slots - held, is_serving=is_serving)
             is_suspect = own.data.is_other_disk or own.data.has_recovered
             if is_serving and is_suspect and missing and not self._is_first_in_move:

@@ -42,8 +42,7 @@ class Obstacles:
 
     @property
     def _missing(self) -> list[Missing]:
-        can_copy = self.roster.store.capabilities.is_scannable
-        return self.data_ring.missing(self.roster.own.ring) if can_copy else []
+        return self.data_ring.missing(self.roster.own.ring) if self.roster.settings.copies else []
 
     @property
     def may_do_without(self) -> bool:

@@ -80,7 +80,7 @@ class QuorumCheck:
     def _why_wait(self, connected: Collection[str]) -> str:
         """Rules 1 and 2, if the `connected` peers were read, too."""
         roster = self.roster
-        if not roster.store.capabilities.is_scannable:
+        if not roster.settings.copies:
             return ""
         read, doubtful = self._read(connected), self._doubtful(connected)
         is_backup = roster.store.keeps_every_write and self.data_ring.may_predate_moves
@@ -139,7 +139,7 @@ class QuorumCheck:
             roster.own.data.is_recovering and self.data_ring.may_predate_moves
         ):
             return False
-        is_often_behind = self.unsaved.save is not None or roster.store.capabilities.is_remote
+        is_often_behind = self.unsaved.save is not None or roster.store.can_lose_keys
         is_confirmed = any([peer.is_up and peer.reported.has_same_ring for peer in roster.peers.values()])
         has_unmet = bool(discovery.unmet_seeds) or discovery.lacks_list
         has_grown = self.creation.forgotten_owners and (self._has_only_copy or self._doubtful(()))

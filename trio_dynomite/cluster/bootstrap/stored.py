@@ -85,7 +85,7 @@ class StoredState:
     def _is_other_disk(self, stored: dict[str, Any]) -> bool:
         """Whether data is missing, and neither the settings nor a backup explain that."""
         store, start = self.roster.store, self.roster.store.start
-        if not (self.identity.is_durable and store.capabilities.is_scannable):
+        if not self.identity.is_durable:
             return False
         if start.lost_files or start.is_superseded:
             return True
@@ -117,7 +117,7 @@ class StoredState:
         }
         if self.last_loss:
             stored["last_loss"] = self.last_loss
-        if store.capabilities.is_scannable:
+        if self.roster.settings.copies:
             stored |= self._about_data()
             self.members.stored.keep_disk()
         if (encoded := msgspec.msgpack.encode(stored)) != store.metadata.identity:

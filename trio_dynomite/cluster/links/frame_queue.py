@@ -91,8 +91,7 @@ class FrameQueue:
     """Whether the store will wake the first frame. A second wait would be repeated for all frames."""
 
     def __attrs_post_init__(self) -> None:
-        able = self.store.capabilities
-        self._fetches = able.has_stamps and not able.is_in_memory
+        self._fetches = self.store.fetches and self.store.capabilities.has_stamps
         self.feed = lambda data: self.feed_rest(data, len(data))
 
     def let_core_read(self, handlers: Handlers) -> None:

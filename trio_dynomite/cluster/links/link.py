@@ -216,7 +216,7 @@ class Link:
 
     def wait_for_storage(self) -> None:
         """Send the next frames only when this node has stored all its writes so far."""
-        if not self.store.capabilities.is_in_memory and self.outbox.hold():
+        if self.store.fetches and self.outbox.hold():
             self.unflushed.append(self)
 
     def write_when_stored(self, frame: bytes) -> None:

@@ -24,15 +24,12 @@ from trio_dynomite.protocol.frames import Condition
 BUSY_MAX_S = 120.0
 _LOOKS = 8
 """How often the beacon looks within `down_after_s`."""
-_COPIED_IN_MEMORY, _COPIED_IN_STORAGE = 50_000_000, 5_000_000
-"""The elements that a slow machine copies within `BUSY_MAX_S`."""
 _USUAL_DOWN_AFTER_S = 2.0
 
 
-def copy_max(down_after_s: float, *, is_in_memory: bool) -> int:
+def copy_max(usual: int, down_after_s: float) -> int:
     """Return how many elements one command may copy. Peers that bear a longer silence allow more."""
-    most = _COPIED_IN_MEMORY if is_in_memory else _COPIED_IN_STORAGE
-    return int(most * max(1.0, down_after_s / _USUAL_DOWN_AFTER_S))
+    return int(usual * max(1.0, down_after_s / _USUAL_DOWN_AFTER_S))
 
 
 @define(eq=False)

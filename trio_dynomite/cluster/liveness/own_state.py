@@ -6,7 +6,6 @@ from trio_dynomite.cluster.replica_state import Fitness, RangeState, ReplicaStat
 from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.frames import BASELINE, Ability, Condition
 from trio_dynomite.protocol.messages import Report
-from trio_dynomite.storage.in_core import InCore
 from trio_dynomite.storage.store import Store
 from trio_dynomite.topology.ring import Ring
 from trio_dynomite.topology.spans import Spans, union
@@ -15,19 +14,8 @@ from trio_dynomite.turn import Turn
 
 def abilities_of(store: Store, *, is_proxy: bool) -> int:
     """Return what a node can do with this storage."""
-    able = store.capabilities
-    abilities = BASELINE | Ability.SMALL_KEYS | Ability.POSTPONES | Ability.EVICTS
-    if is_proxy:
-        abilities |= Ability.PROXY
-    if isinstance(store, InCore):
-        abilities |= Ability.ANY_GROUPS
-    if not able.is_remote:  # a storage server lists only whole slots, and can change records by itself
-        abilities |= Ability.PARTS | Ability.SEARCH
-    if able.is_scannable and able.has_stamps:  # caches cannot copy a primary's records
-        abilities |= Ability.QUORUM_FRAMES | Ability.REQUEST_IDS | Ability.MESSAGE_RECORDS
-        if able.has_types:
-            abilities |= Ability.KEY_LOCKS | Ability.EXCERPTS
-    return abilities
+    abilities = BASELINE | Ability.SMALL_KEYS | Ability.POSTPONES | Ability.EVICTS | store.abilities
+    return abilities | Ability.PROXY if is_proxy else abilities
 
 
 @define(eq=False)

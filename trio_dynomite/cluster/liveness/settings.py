@@ -38,6 +38,8 @@ class RosterSettings:
     """With more unacknowledged bytes besides the longest frame, the link is closed."""
     spreads: bool | None
     """Whether primaries are spread over all racks, as in `Ring.of`."""
+    copies: bool = True
+    """Whether nodes copy and compare each other's keys, and store which they have. Caches do not."""
     has_tokens: bool = True
     """This node has configured tokens, or those that Dynomite's partitioners give it."""
     weight: int = 1

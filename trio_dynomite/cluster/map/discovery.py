@@ -134,7 +134,7 @@ class Discovery:
         """Take an unknown caller's cluster if the seeds have had their time, or else delay the start for it.
 
         They may all have been replaced. A node that began empty would then serve a second, empty cluster."""
-        if self.roster.store.is_restored and not self.roster.replica.is_empty:
+        if self.roster.store.is_restored and not self.roster.store.is_empty:
             return False
         if self._waited_s > self.wait_s:
             return True
@@ -185,11 +185,8 @@ class Discovery:
     @property
     def has_had_data(self) -> bool:
         """Whether this node's directory shows that it has been in a cluster."""
-        store, is_durable = self.roster.store, self.stored.identity.is_durable
-        is_own_disk = (
-            is_durable and store.capabilities.is_scannable and not self.roster.own.data.is_other_disk
-        )
-        return self.data_ring.ring is not None or store.start.has_lost_data or is_own_disk
+        is_own_disk = self.stored.identity.is_durable and not self.roster.own.data.is_other_disk
+        return self.data_ring.ring is not None or self.roster.store.start.has_lost_data or is_own_disk
 
     @property
     def _has_members(self) -> bool:
@@ -218,11 +215,7 @@ class Discovery:
     @property
     def may_be_called(self) -> bool:
         """Whether a running cluster may be about to call. If all its seeds are empty, they do not know it."""
-        if (
-            self.table.is_introduced
-            or self.stored.was_alone
-            or not self.roster.store.capabilities.is_scannable
-        ):
+        if self.table.is_introduced or self.stored.was_alone or not self.roster.settings.copies:
             return False
         return (
             self._waited_s < min(FIRST_S, self.wait_s) or self.roster.turn.mono_s - self._stranger_s < FIRST_S

@@ -49,7 +49,7 @@ class Founding:
         table = self.table
         store, names = self.roster.store, [one.name for one in stored]
         is_old = names_no_members(store, stored)
-        if is_old or not store.capabilities.is_scannable:
+        if is_old or not self.roster.settings.copies:
             return
         owners = [one for one in stored if one.tokens and one.status is not Status.FORGOTTEN]
         for one in [one for one in table.known.values() if one.tokens and one.name not in names]:
@@ -79,7 +79,7 @@ class Founding:
     @property
     def _is_unused(self) -> bool:
         """Whether this node is alone and empty."""
-        return self._is_alone and self.roster.replica.is_empty
+        return self._is_alone and self.roster.store.is_empty
 
     @property
     def _is_alone(self) -> bool:
@@ -103,7 +103,7 @@ class Founding:
         if not (teller.state is NodeState.NORMAL or (teller.tokens and teller.incarnation)):
             return False
         is_new = not us.tokens or us.status is Status.FORGOTTEN
-        if is_new and (not self.roster.has_served or self.roster.replica.is_empty):
+        if is_new and (not self.roster.has_served or self.roster.store.is_empty):
             table.put(evolve(table.own, pending=()) if self.why_taken() else table.own)
             table.announce(table.own.tokens)
         else:

@@ -119,7 +119,7 @@ class StoredMembers:
         roster = self.roster
         if table.old.lacks_members and len(table.known) == 1:
             return  # or the next start would be sure that there are no others
-        if self._has_begun and roster.store.capabilities.is_scannable:
+        if self._has_begun and roster.settings.copies:
             # A node that has just got a disk, or has no snapshot, must remember its loss until it has copied.
             start = roster.store.start
             has_lost = (start.is_unsaved or is_beside_disks(start.members)) and not roster.has_served

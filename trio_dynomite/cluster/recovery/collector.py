@@ -24,8 +24,6 @@ COLLECTION = "tombstone collection"
 """The name of the side job."""
 RECORDS_A_TURN, _CELLS_A_TURN = 20_000, 10_000
 """The most records and elements that are checked in one turn."""
-_READ_A_TURN = 4000
-"""On disk: the records that one turn reads."""
 
 
 @define(eq=False)
@@ -84,7 +82,7 @@ class Collector:
                 self.on_emptied(one.key, one.horizon)
 
     def _hurry(self) -> None:
-        is_sweeping = self._sweeps and self.store.capabilities.is_in_memory  # comparisons wait
+        is_sweeping = self._sweeps and not self.store.fetches  # comparisons wait
         is_due = self.is_hurried and self.is_busy and not self._opening  # else it goes on when those are open
         if (is_sweeping or is_due) and not self._goes_on:
             self._goes_on = True
@@ -107,7 +105,7 @@ class Collector:
             self._note(*sweep(self.store, self._sweeps.popleft()))
         elif not self._opening and self._slots:
             self._opening = self._next_slots()
-            if self.store.capabilities.is_in_memory or self._open():
+            if not self.store.fetches or self._open():
                 self._collect_opened()
         self._purge()
 
@@ -135,7 +133,7 @@ class Collector:
         found: list[tuple[int, int]] = []
         looked, records = 0, self.store.records
         most = self.store.slots_to_collect(len(self._slots))
-        records_max = _READ_A_TURN if self.store.capabilities.is_on_disk else RECORDS_A_TURN
+        records_max = RECORDS_A_TURN // self.store.read_cost
         while self._slots and looked < records_max and len(found) < most:
             slot, horizon = self._slots.popleft()
             looked += len(records[slot]) + 1

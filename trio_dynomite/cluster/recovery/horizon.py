@@ -175,7 +175,7 @@ class Horizons:
         If this node `was_alone`, it is late for them, too. They cannot know that if it was wiped. A backup
         may just be outdated."""
         roster, now = self.roster, horizon_at(self.roster.turn.now_ms)
-        has_keys = not roster.replica.is_empty
+        has_keys = not roster.store.is_empty
         if roster.has_served and has_keys:  # a round may be under way
             self._note(names, now)
         elif not may_have_known:

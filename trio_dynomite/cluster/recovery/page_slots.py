@@ -31,7 +31,7 @@ class PageSlots:
 
     def _open(self, count: int, then: Callable[[list[int]], None]) -> None:
         store, slots = self.store, self._first(count)
-        may_grow = self.is_far and store.capabilities.is_remote and len(self._first(count + 1)) > len(slots)
+        may_grow = self.is_far and not store.divides and len(self._first(count + 1)) > len(slots)
 
         def opened() -> None:
             weights = (weight_of_any(key, record) for slot in slots for key, record in store.walk(slot))

@@ -178,7 +178,7 @@ class SyncPage:
 
         A single string makes one part, so that it is only offered to a node that lacks it."""
         store, slot = self.store, self.asked.slots[at]
-        if (count := parts_for(store, slot)) or store.capabilities.is_remote:
+        if (count := parts_for(store, slot)) or not store.divides:
             return count
         if not len(store.records[slot]) or not self._needs_records(at):
             return 0

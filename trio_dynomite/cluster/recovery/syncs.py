@@ -153,7 +153,7 @@ class Syncs:
 
         They do not serve, as after a stop of all nodes."""
         roster = self.roster
-        if not (roster.own.fitness.lacks_data and roster.store.capabilities.is_scannable):
+        if not (roster.own.fitness.lacks_data and roster.settings.copies):
             return []
         return [
             peer

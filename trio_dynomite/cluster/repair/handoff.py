@@ -102,7 +102,7 @@ class Handoff:
     def is_done(self) -> bool:
         """Whether this node holds no slots of other nodes, and has no records of them."""
         store = self.roster.store
-        return not store.capabilities.is_scannable or not any(
+        return not self.roster.settings.copies or not any(
             self._holds(whole) or any(len(store.records[slot]) for slot in slots)
             for whole, slots, _ in self._left()
         )

@@ -207,9 +207,8 @@ class TombstoneCollection:
                 absent += [peer.name] if garbage & common else []
                 wanted -= common
         self._log_held(absent)
-        if store.capabilities.is_on_disk:
-            worth_it = worth_reading(store, garbage & wanted, int(self.pause_s * _READ_A_SECOND))
-            wanted = worth_it | (wanted - garbage)
+        worth_it = worth_reading(store, garbage & wanted, int(self.pause_s * _READ_A_SECOND))
+        wanted = worth_it | (wanted - garbage)
         return Round(horizon, wanted, participants, roster.turn.mono_s) if wanted else None
 
     def _log_held(self, absent: list[str]) -> None:

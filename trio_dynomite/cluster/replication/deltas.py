@@ -149,7 +149,7 @@ class CatchUp:
         record, self._asked = self._own(), []
         body, stamp, self._stamp = record[COUNTS], pack(record[STAMP]), record[STAMP]
         # A storage server takes a string only as a whole, so each patch would copy it.
-        is_copied = body is None and self.keyspace.store.capabilities.is_remote
+        is_copied = body is None and not self.keyspace.store.divides
         if self._wants_whole or is_copied or not is_divisible(self.key, record):
             return Lack(self.key, stamp)
         if not isinstance(body, Cells):

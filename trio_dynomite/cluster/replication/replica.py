@@ -63,11 +63,6 @@ class Replica:
     """Called with the real size of hints: those of large records are only offers."""
 
     @property
-    def is_empty(self) -> bool:
-        """Whether the store is known to have no records."""
-        return self.store.capabilities.is_scannable and not any(map(len, self.store.records))
-
-    @property
     def store(self) -> Store:
         """The node's store."""
         return self.keyspace.store

@@ -99,7 +99,7 @@ def list_keys(
     """Answer one of these commands. The caller has checked the `tagged_key`. Raises CommandError."""
     table = surveyor.table
     partitioner = table.ring.partitioner
-    if surveyor.store.capabilities.is_remote:
+    if not surveyor.store.divides:
         raise CommandError(_ON_SERVER)
     if (key := tagged_key(partitioner, spec, args)) is not None:
         first = last = partitioner.position(key)
@@ -144,7 +144,7 @@ def list_locked(
 ) -> bytes:
     """Like `list_keys`, for a script on the transaction coordinator's `copies`. SCAN has one step."""
     store = surveyor.store
-    if store.capabilities.is_remote or surveyor.participant is None:
+    if not store.divides or surveyor.participant is None:
         raise CommandError(_ON_SERVER)
     if not all([replica_set.is_ready for replica_set in surveyor.table.replica_sets]):
         if (tagged := tagged_key(surveyor.table.ring.partitioner, spec, args)) is not None:

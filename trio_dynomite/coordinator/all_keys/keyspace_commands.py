@@ -50,15 +50,14 @@ _RANDOM_SLICES = 3
 _CLUSTER_PREFIX = b"0-{06S}-"
 """Valkey's form, with a hash tag by which clients choose the node. Here any node can continue."""
 _CLUSTER_CURSOR = re.compile(rb"0|%b([0-9]+)" % re.escape(_CLUSTER_PREFIX))
-_NO_LIST = replies.error("ERR this cluster's storage cannot list its keys (memcached, or a plain cache)")
 
 
 def submit(
     walker: Walker, spec: CommandSpec, args: list[bytes], caller: Caller, readable: Readable | None = None
 ) -> bytes | None:
     """Start the walk of a command. It names only the keys that are `readable`."""
-    if not walker.surveyor.store.capabilities.is_scannable and not spec.write:
-        return _NO_LIST
+    if (why := walker.surveyor.store.why_unlisted) and not spec.write:
+        return replies.error(f"ERR {why}")
     try:
         return _COMMANDS[spec.name](walker, args, caller, readable)
     except CommandError as refusal:

@@ -7,7 +7,6 @@ flush timestamp (`storage/store.py`) would also delete writes to those that have
 from bisect import bisect_left
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
@@ -24,7 +23,7 @@ from trio_dynomite.errors import UnreadableError
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.calls import AskIndex, CountKeys, Empty, Flush, ListKeys, RandomKey, Scan, Survey
 from trio_dynomite.protocol.replies import OK, error, is_error
-from trio_dynomite.storage.contract import KEYS_A_STEP, SLOTS
+from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.wording import cannot_read
 
 if TYPE_CHECKING:
@@ -39,7 +38,6 @@ if TYPE_CHECKING:
     from trio_dynomite.storage.store import Store
     from trio_dynomite.turn import Turn
 
-_NO_LIST = error("ERR a node's storage cannot list the keys of one database: use FLUSHALL to delete all keys")
 _UNSTORED = error("UNKNOWN storage has not accepted the flush yet; it may be kept")
 _LISTED_A_TURN = 1000
 
@@ -147,12 +145,12 @@ def _perform(surveyor: Surveyor, survey: Survey, answer: Answer) -> None:
 
 def _count(surveyor: Surveyor, survey: CountKeys, answer: Answer) -> None:
     store, slots = surveyor.store, _slots(surveyor, survey.first, survey.last)
-    if _counts_ahead(surveyor, slots):
+    if store.count_ahead(slots, surveyor.turn.present_ms):
         surveyor.turn.soon(lambda: _perform(surveyor, survey, answer))
         return
     untallied = filter(store.uncounted, slots) if store.is_numbered else ()
     read = sorted({*store.filled(_edges(surveyor, slots)), *untallied})
-    if store.capabilities.is_remote:
+    if not store.divides:  # it reads single keys only with their slots
         read = sorted({*read, *store.filled([*map(store.slot_of, survey.without)])})
     if store.when_open(read, lambda: _perform(surveyor, survey, answer), is_full=False):
         found: int | bytes
@@ -161,23 +159,6 @@ def _count(surveyor: Surveyor, survey: CountKeys, answer: Answer) -> None:
         except UnreadableError as why:
             found = _unreadable(surveyor, why)
         answer(found)
-
-
-def _counts_ahead(surveyor: Surveyor, slots: range) -> bool:
-    """Count some slots that an older version has left on disk without tallies, if one turn is too short for
-    all. Return whether it did."""
-    store, room, some = surveyor.store, KEYS_A_STEP, list[int]()
-    if not store.is_numbered or not store.capabilities.is_on_disk:
-        return False
-    for slot in filter(store.uncounted, slots):
-        if room <= 0:
-            with suppress(UnreadableError):  # the count itself reports it
-                store.tally(some, surveyor.turn.present_ms)
-                return True
-            break
-        some.append(slot)
-        room -= store.uncounted(slot)
-    return False
 
 
 def _scan(surveyor: Surveyor, scanner: Scanner, answer: Answer) -> None:
@@ -322,8 +303,8 @@ def _empty(surveyor: Surveyor, first: int, last: int, level: Level, database: in
     store = surveyor.store
     if not store.is_numbered and not database:
         _flush(surveyor, first, last, level, answer)
-    elif not store.capabilities.is_scannable:
-        answer(_NO_LIST)
+    elif store.why_unlisted:
+        answer(error(f"ERR {store.why_unlisted}: use FLUSHALL to delete all keys"))
     elif not surveyor.table.of_position(first).is_ready:
         answer(None)
     else:

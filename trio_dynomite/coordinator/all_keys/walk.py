@@ -74,7 +74,7 @@ def stretches_to_flush(table: RoutingTable, store: Store) -> Iterator[Stretch]:
         for whole in ring
         if whole.replica_set.is_replica
     }
-    if sizes and store.capabilities.is_in_memory:
+    if sizes and not store.fetches:
         # Other nodes' slots are about as full. The median leaves out those of large hash tags.
         slots_max = min(slots_max, max(1, KEYS_A_FLUSH // (median_low(chain(*sizes.values())) + 1)))
     for whole in ring:

@@ -179,7 +179,7 @@ class Forward(Request):
         assert self.lane is not None
         attempts = (
             1
-            if self.lane.client.is_remote
+            if self.lane.client.is_of_peer
             else 2 + takes_request_ids(primary, self.replica_set, self.write_level)
         )
         return primary if self.tried.count(primary) < attempts else None
@@ -195,7 +195,7 @@ class Forward(Request):
             return self._run(lane.client)
         lane.sent(None)
         alone = Request.of(self, self.spec, self.args, _Alone(lane, self.wait()))
-        alone.lanes = Lanes(is_remote=lane.client.is_remote)
+        alone.lanes = Lanes(is_of_peer=lane.client.is_of_peer)
         alone.lanes.stays = lane.client.stays
         run_late(router.keyspace.clock, alone.waiter, lambda: router.submit_alone(alone))
         return True
@@ -359,7 +359,7 @@ class Forward(Request):
         Each is longer than the last: a large request may need longer than the first to reach its primary.
         Another node's request gets none: that node may not have heard of the work, and reported an error."""
         deadlines, turn = self.forwarder.deadlines, self.forwarder.turn
-        if self.lane is None or self.lane.client.is_remote:
+        if self.lane is None or self.lane.client.is_of_peer:
             return False
         if not self._late_s or turn.mono_s + _ROUNDING_S >= self.deadline_s:
             self._late_s = self._late_s or min(self.deadline_s, turn.mono_s)
@@ -374,7 +374,7 @@ class Forward(Request):
     @property
     def _goes_back_late(self) -> bool:
         """Whether it is another node's request whose time long work has taken. That node can renew it."""
-        if self.lane is None or not self.lane.client.is_remote:
+        if self.lane is None or not self.lane.client.is_of_peer:
             return False
         may_go_back = self.request_id is not None or isinstance(self.waiter, Answer)
         return may_go_back and self.forwarder.deadlines.was_paused(self.forwarder.turn.mono_s)
@@ -509,7 +509,7 @@ class Forwarder:
         waiter = caller.block() if blocks else caller.wait(None if spec.write else replica_set)
         request = Forward.of(caller, spec, args, waiter, replica_set=replica_set, forwarder=self)
         request.deadline_s = self.deadlines.within(request.until_ms, self.turn, request.deadline_s)
-        if request.deadline_s and caller.lanes is not None and caller.lanes.is_remote:
+        if request.deadline_s and caller.lanes is not None and caller.lanes.is_of_peer:
             request.deadline_s -= (request.deadline_s - self.turn.mono_s) * self.deadlines.FOR_THE_ANSWER
         request.begin(self.load, self.deadlines, self.turn.mono_s)
         if caller.lanes is not None:

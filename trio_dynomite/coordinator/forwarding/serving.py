@@ -150,7 +150,7 @@ class Serving:
             requests: Any = group.requests
             if bundles is not None and type(requests) is not list:
                 keys += bundles.core.missing(requests, group.read_level)
-            elif not self.router.keyspace.store.capabilities.is_remote:  # else each waits for its own
+            elif self.router.backend.prefetches:
                 keys += [key for args in requests for key in keys_here(self.router, args)]
         return keys
 
@@ -363,7 +363,7 @@ class Serving:
         acceptor, executor = answer.acceptor, self.router.executor
         before, made_before = self.router.keyspace.clock.last, executor.made - made
         asked = sum(map(size_of, requests)) if type(requests) is list else requests.size
-        is_apart = is_apart or self.router.keyspace.store.capabilities.is_remote
+        is_apart = is_apart or self.router.backend.holds_any
         for args in requests[len(here.replies) :]:
             if here.replies and acceptor.under_way > _CROWDED_BYTES and _postpones(acceptor):
                 answer.stop_lane()
@@ -400,7 +400,7 @@ def _lanes_of(acceptor: Acceptor, lane: int, *, stays: bool) -> Lanes:
     if lane and lane not in passed_on:
         for idle in [number for number, lanes in passed_on.items() if not lanes.are_busy]:
             del passed_on[idle]
-        passed_on[lane] = Lanes(is_remote=True)
-    lanes: Lanes = passed_on[lane] if lane else Lanes(is_remote=True)  # a bundle follows nothing
+        passed_on[lane] = Lanes(is_of_peer=True)
+    lanes: Lanes = passed_on[lane] if lane else Lanes(is_of_peer=True)  # a bundle follows nothing
     lanes.stays = stays
     return lanes

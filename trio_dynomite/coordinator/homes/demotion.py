@@ -146,7 +146,7 @@ class Round:
             self._ask(self._pages.popleft())
         if self._slot < SLOTS and len(self._pages) < _PAGES_MAX:
             store, following = roster.store, range(self._slot, min(self._slot + _SLOTS_A_STEP, SLOTS))
-            slots = store.leading([*following], _RECORDS_A_STEP) if store.capabilities.is_scannable else []
+            slots = store.leading([*following], _RECORDS_A_STEP) if roster.settings.copies else []
             self._is_waiting, self._slot = True, slots[-1] + 1 if slots else SLOTS
             if store.when_open(slots, partial(self._read, slots)):
                 self._read(slots)

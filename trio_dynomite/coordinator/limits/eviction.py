@@ -183,12 +183,12 @@ class Eviction:
         for name, value in changed.items():
             setattr(self, name, value)
         store, keyspace = self.store, self.keyspace
-        limit = self.limit if store.capabilities.is_in_memory else 0
+        limit = self.limit if store.evicts else 0
         tracks = self.policy.endswith(("lru", "lfu"))
         self.is_limited = limit > 0 or store.health.refusal is not None
         self._stuck_at, self.was_full, self._slack = -1, False, 0
         self.garbage.configure(limit, self.policy)
-        if not store.capabilities.is_in_memory:
+        if not store.evicts:
             self._track_hot_keys()
             return
         if not (limit or tracks):
@@ -228,9 +228,9 @@ class Eviction:
             usage.limit = self.limit and max(1, left)
 
     def _track_hot_keys(self) -> None:
-        """Count uses for OBJECT FREQ and IDLETIME. A storage server does LRU itself, at no cost here."""
-        keyspace, able, listeners = self.keyspace, self.store.capabilities, self.written.listeners
-        tracks = able.has_stamps and self.policy.endswith("lfu" if able.is_remote else ("lru", "lfu"))
+        """Count uses for OBJECT FREQ and IDLETIME."""
+        keyspace, listeners = self.keyspace, self.written.listeners
+        tracks = self.policy.endswith(self.store.counted_policies)
         hot = keyspace.accesses
         if isinstance(hot, HotKeys) and not tracks:
             listeners.pop(hot.wrote, None)

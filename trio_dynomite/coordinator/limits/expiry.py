@@ -58,7 +58,7 @@ class Expiry:
         with store.beside_damage():
             stripped, keys = store.strip_expired(now_ms, strings_max, keys_max)
         self.expired += stripped
-        is_left = store.capabilities.is_in_memory or len(keys) == keys_max
+        is_left = not store.fetches or len(keys) == keys_max
         self._planned = len(store.expiry_index)
         expire = partial(self._expire, keys, fields, self._planned, is_left=is_left)
         if store.when_here([*self._unfinished, *keys], expire):

@@ -161,8 +161,7 @@ class FullDisk:
         if spec is VERSIONS or spec is OWNED or is_harmless:
             return None
         self.refused += 1
-        where = "" if store.capabilities.is_remote else " to its disk"
-        return self._misconfigured(f"{where}: {store.health.failure}")
+        return self._misconfigured(f"{store.medium}: {store.health.failure}")
 
     def makes_no_room(self) -> bool:
         """Evict keys as before a write. Return whether writes that need memory are refused all the same."""

@@ -123,7 +123,7 @@ class EarlyCollection:
     def configure(self, limit: int, policy: str) -> None:
         """Follow `maxmemory` and its policy."""
         self.limit, self.policy, self.horizons.collector.is_hurried = limit, policy, limit > 0
-        is_shared = limit and self.roster.store.capabilities.is_in_memory
+        is_shared = limit and self.roster.store.evicts
         share = max(limit // _PARTS, _HINTS_LEAST) if is_shared else self._hints_max
         self.roster.hints.bytes_max = min(self._hints_max, share)
         self.check_replicas()
@@ -131,7 +131,7 @@ class EarlyCollection:
     def check_replicas(self) -> None:
         """Update whether a replica may have a partial horizon that this node lacks."""
         # Other engines have no limit themselves, but their replicas in memory may.
-        may_be_limited = self.limit or not self.roster.store.capabilities.is_in_memory
+        may_be_limited = self.limit or not self.roster.store.evicts
         replica_sets = (
             self.table.replica_sets if may_be_limited and self.policy.startswith("volatile") else ()
         )

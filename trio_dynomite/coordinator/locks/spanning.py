@@ -419,7 +419,7 @@ class Spanning:
     def may_stray(self) -> bool:
         """Whether a script may need keys that the primary of its declared keys cannot give it."""
         replica_sets, store = self.router.table.replica_sets, self.roster.store
-        is_simple = len(replica_sets) == 1 and not self.is_wide and not store.capabilities.is_remote
+        is_simple = len(replica_sets) == 1 and not self.is_wide and not self.router.backend.holds_any
         # The only replica set can be divided before the script runs, and key locks can be left from a larger
         # ring.
         is_stable = is_simple and replica_sets[0].is_stable and not store.hidden.records

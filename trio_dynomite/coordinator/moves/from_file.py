@@ -181,8 +181,7 @@ class FromFile:
 
     def _note_needed(self, down: list[str]) -> None:
         roster, before = self.roster, self.needed
-        can_copy = roster.store.capabilities.is_scannable
-        self.needed = [name for name in down if can_copy and self.last_copy.why_needed(name)]
+        self.needed = [name for name in down if roster.settings.copies and self.last_copy.why_needed(name)]
         if self.needed and self.needed != before:
             roster.log("data.unread", peers=self.needed)
 

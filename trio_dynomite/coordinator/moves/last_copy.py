@@ -40,7 +40,7 @@ class LastCopy:
                 " start these, or start it and add a rack that copies them"
             )
         sure = self._sure() - unstored
-        for replica_set in self.table.replica_sets if self.roster.store.capabilities.is_scannable else ():
+        for replica_set in self.table.replica_sets if self.roster.settings.copies else ():
             if awaited := " or ".join(sorted(self._last_writers(replica_set, name, sure))):
                 return f"{name} may have acknowledged writes that no serving replica has: start {awaited}"
         return ""

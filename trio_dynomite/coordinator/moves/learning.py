@@ -81,7 +81,7 @@ class Learning:
     @property
     def has_copied(self) -> bool:
         """Whether a switch is safe, and would leave little to copy."""
-        if not self.slots or not self.roster.store.capabilities.is_scannable:
+        if not self.slots or not self.roster.settings.copies:
             return True
         is_saved = self.unsaved.save is None or self.slots <= self._saved
         return self._is_current and is_saved and not self.last_copy.why_not_take()
@@ -96,7 +96,7 @@ class Learning:
             if peer is None:
                 mine.update(move.slots)
             for replica_set, slots in (
-                self.table.replica_sets_of(move.slots) if roster.store.capabilities.is_scannable else ()
+                self.table.replica_sets_of(move.slots) if roster.settings.copies else ()
             ):
                 if move.learner in replica_set.placement.all:  # the other part of a divided slot
                     continue
@@ -124,7 +124,7 @@ class Learning:
         if self._paced is not None:
             go_on, self._paced = self._paced, None
             go_on()
-        elif self.slots and self.sync is None and self.roster.store.capabilities.is_scannable:
+        elif self.slots and self.sync is None and self.roster.settings.copies:
             self._begin()
 
     def _begin(self) -> None:

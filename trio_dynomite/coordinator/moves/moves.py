@@ -248,7 +248,7 @@ class Moves:
     def _why_not_without(self, down: set[str], following: ClusterMap) -> str:
         """Why a step must not take slots from nodes that are down: their successors may lack writes."""
         losers = [one.name for one in following.shares if one.name in down and one.previous != one.tokens]
-        if not self.roster.store.capabilities.is_scannable:  # nothing is copied anyway
+        if not self.roster.settings.copies:
             return ""
         return next(filter(None, [self.last_copy.why_needed(name) for name in losers]), "")
 

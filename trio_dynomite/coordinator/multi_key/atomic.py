@@ -100,7 +100,7 @@ def may_touch(router: Router, spec: CommandSpec, args: list[bytes]) -> str | Non
         if is_local
         else _NOT_LOCAL
     )
-    if refusal is None and spec.lookups and router.keyspace.store.capabilities.is_remote:
+    if refusal is None and spec.lookups and router.backend.holds_any:
         refusal = _why_lookups_are_not_here(router, spec, args)
     if refusal is None and (
         (keys and not router.are_free(keys)) or leads_to_lock(router.keyspace, spec, args)

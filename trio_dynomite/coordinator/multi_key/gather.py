@@ -128,7 +128,7 @@ class Gather(Request):
         is_watching = self.lanes is not None and self.lanes.is_watching
         if self.read_level != Level.DC_ONE and not is_watching:
             return PROBE if replica_set.serves else RECORDS
-        here = None if self.router.keyspace.store.capabilities.is_scannable else PROBE  # waits for a warm-up
+        here = PROBE if self.router.backend.warms_up else None
         if self.replica_set is None and not is_watching:
             return here if replica_set.serves else RECORDS
         # What is stored must know of its client's last writes: only a primary's copy surely does.

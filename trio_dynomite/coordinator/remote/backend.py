@@ -7,7 +7,7 @@ hash tag, and for a write of another node, which may have to go back undone.
 
 from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING, TypeGuard
+from typing import TYPE_CHECKING, ClassVar, TypeGuard
 
 from attrs import define, field
 
@@ -45,6 +45,7 @@ class ServerBackend(Backend):
     store: RemoteStore
     warm_up_s: float
     """For how long other replicas are asked for keys that a restarted server has lost; 0: never."""
+    holds_any: ClassVar[bool] = True
     warmup: CacheWarmup | None = field(init=False, default=None)
     eviction: ServerEviction | None = field(init=False, default=None)
 
@@ -58,6 +59,11 @@ class ServerBackend(Backend):
             )
         if isinstance(store, ListedStore) and isinstance(store.room, Room):
             self.eviction = ServerEviction(coordinator, store, store.room)
+
+    @property
+    def warms_up(self) -> bool:
+        """As in `Backend`."""
+        return self.warmup is not None
 
     def serve(self) -> None:
         """Start the warm-up of the cache, the first time."""

@@ -59,7 +59,7 @@ class LeasedReads:
         is_replicated = roster.own.has_only_quorums or replica_set.sent.acks >= replica_set.others_needed
         if not is_replicated or self.uncommitted.is_writing(replica_set):
             return -inf
-        if store.capabilities.is_remote or store.health.has_unstored:
+        if store.can_lose_keys or store.health.has_unstored:
             return -inf
         # The process may have been paused since its turn began.
         now_s = max(roster.turn.mono_s, self.read_mono_s())

@@ -31,6 +31,10 @@ class Backend:
     """The backend for records in memory, which adds nothing. The others change what they need."""
 
     router: Dispatching
+    prefetches: ClassVar[bool] = False
+    """Whether callers fetch the records of many requests together, before they submit these."""
+    holds_any: ClassVar[bool] = False
+    """Whether any request may be held here. Then a script or the native core cannot rely on other records."""
     joint_refusal: ClassVar[bytes | None] = None
     """The error for transactions, if the storage cannot run them."""
 
@@ -43,6 +47,11 @@ class Backend:
     ) -> bytes | None:
         """As in `Router`."""
         return self.router.dispatch_to(replica_set, spec, args, caller)
+
+    @property
+    def warms_up(self) -> bool:
+        """Whether a read may have to wait for what other replicas have of its key."""
+        return False
 
     def may_hold(self, spec: CommandSpec, args: list[bytes]) -> bool:
         """Whether a request may be held here for its records, so that later ones could overtake it."""

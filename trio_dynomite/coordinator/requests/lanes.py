@@ -214,7 +214,7 @@ class Lanes(dict["ReplicaSet", Lane]):
     __slots__ = (
         "count",
         "former",
-        "is_remote",
+        "is_of_peer",
         "is_watching",
         "joints",
         "postponed",
@@ -223,8 +223,8 @@ class Lanes(dict["ReplicaSet", Lane]):
         "when_idle",
     )
 
-    def __init__(self, *, is_remote: bool = False) -> None:
-        self.is_remote = is_remote
+    def __init__(self, *, is_of_peer: bool = False) -> None:
+        self.is_of_peer = is_of_peer
         """The client is another node's, which has this one pass its requests on."""
         self.stays = False
         """That node has not allowed this: what cannot run here goes back undone."""

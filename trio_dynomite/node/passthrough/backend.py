@@ -128,6 +128,7 @@ class PlainCache(Backend):
     store: PassthroughStore
     load: Load = field(init=False)
     turn: Turn = field(init=False)
+    holds_any: ClassVar[bool] = True
     joint_refusal: ClassVar[bytes | None] = _NO_TRANSACTIONS
 
     def __attrs_post_init__(self) -> None:

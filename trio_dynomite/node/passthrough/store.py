@@ -23,9 +23,9 @@ from trio_dynomite.model import PASSTHROUGH, Capabilities
 from trio_dynomite.storage.contract import SLOTS, Records
 from trio_dynomite.storage.expiry_index import ExpiryIndex, NoExpiryIndex
 from trio_dynomite.storage.gate import Gate
+from trio_dynomite.storage.on_server import OnServer
 from trio_dynomite.storage.servers.handshake import failed, packed
 from trio_dynomite.storage.servers.pipe import LOST
-from trio_dynomite.storage.store import Store
 
 ERRORS = frozenset(b"-!")
 """The first byte of error replies."""
@@ -64,10 +64,11 @@ class Connection(Protocol):
 
 
 @define(repr=False)
-class PassthroughStore(Store):
+class PassthroughStore(OnServer):
     """The server of one node."""
 
     capabilities: ClassVar[Capabilities] = PASSTHROUGH
+    counted_policies: ClassVar[tuple[str, ...]] = ()
     expiry_index: ExpiryIndex = field(factory=NoExpiryIndex)
     records: Sequence[Records] = field(init=False, factory=lambda: [{}] * SLOTS)
     connection: Connection = field(init=False)

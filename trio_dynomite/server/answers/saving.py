@@ -3,8 +3,8 @@
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
+from trio_dynomite.config import kinds
 from trio_dynomite.errors import CommandError
-from trio_dynomite.model import ENGINES
 from trio_dynomite.protocol.replies import OK, error, integer, simple
 from trio_dynomite.server.answers.answer import Answer
 from trio_dynomite.storage.saving import Saver
@@ -48,9 +48,8 @@ def _found(session: Session, name: str) -> Saver:
     if snapshots is None:
         storage = session.server.settings.storage
         why = "storage.snapshot_every is 0"
-        able = ENGINES[storage.engine]
-        if not able.is_in_memory:
-            where = "on disk already" if able.outlives_node else "on a server"
+        if storage.engine != kinds.MEMORY:
+            where = "on a server" if storage.engine in kinds.SERVED else "on disk already"
             why = f"with storage.engine {storage.engine!r} everything is {where}"
         if storage.engine == "redis" and not session.server.settings.is_passthrough:
             why += ", and rocksdb.backup_every is 0"

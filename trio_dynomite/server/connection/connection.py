@@ -372,8 +372,8 @@ class Connection:
         """Run commands until they must wait. With a disk, some at a time, when it has delivered their records
         and keeps up."""
         self.unanswered.replica_set = None  # these do not travel with the earlier ones
-        store = self.shared.coordinator.store
-        most = _AHEAD if store.capabilities.is_on_disk or store.is_congested else None
+        coordinator = self.shared.coordinator
+        most = _AHEAD if coordinator.router.backend.prefetches or coordinator.store.is_congested else None
         while commands := self.backlog.take(most):
             if self.is_closing:
                 self.backlog.drop()
@@ -392,12 +392,11 @@ class Connection:
 
     def _is_fetched(self, commands: list[Any]) -> bool:
         """Whether storage is ready for these commands. If not, it calls `_stored` later."""
-        store = self.shared.coordinator.store
+        store, backend = self.shared.coordinator.store, self.shared.coordinator.router.backend
         names, uses, writes = self.session.needs_of(commands)
-        if store.capabilities.is_remote:
-            names = []  # each request waits for its own
-        may_write = not writes or store.when_writable(self._stored)
-        return may_write and store.when_here(names, self._stored, uses)
+        if writes and not store.when_writable(self._stored):
+            return False
+        return not backend.prefetches or store.when_here(names, self._stored, uses)
 
     def _stored(self) -> None:
         self._waits_for_store = False
@@ -691,7 +690,7 @@ class Connection:
     def is_fetched_for(self) -> bool:
         """Whether its requests may wait for records to be fetched. Then a command on all keys waits for all
         of them."""
-        return self.shared.coordinator.store.capabilities.is_remote
+        return self.shared.coordinator.router.backend.holds_any
 
     def is_next(self, place: Place) -> bool:
         """Whether all replies before that of `place` have gone to the pipe."""

@@ -135,7 +135,7 @@ def incident_totals(server: Checked) -> dict[str, int]:
     """Return how often each kind of incident has happened."""
     coordinator, statistics = server.coordinator, server.statistics
     start = coordinator.store.start
-    has_gone_back = start.has_lost_data and coordinator.store.capabilities.is_remote
+    has_gone_back = start.has_lost_data and coordinator.store.can_lose_keys
     is_behind = (start.is_unsaved or not start.has_lost_data) and start.may_lack_writes
     may_have_lost = is_behind and coordinator.cluster.identity.is_durable
     return {
@@ -252,8 +252,8 @@ def _of_storage(coordinator: Coordinator) -> Iterator[Trouble]:
     if store.health.failure is not None:
         is_full = any([words in store.health.failure for words in _NO_ROOM])
         yield Trouble("disk_full" if is_full else "storage_fails", reason=store.health.failure)
-    elif store.capabilities.is_remote and coordinator.own.state is NodeState.INIT:
-        yield Trouble("storage_fails", reason="it has not read its storage server yet")
+    elif store.why_starting and coordinator.own.state is NodeState.INIT:
+        yield Trouble("storage_fails", reason=store.why_starting)
     if store.health.damage:
         yield Trouble("disk_damaged", reason=store.health.damage)
     if store.health.members_failure:
@@ -277,7 +277,7 @@ def _of_disk(server: Checked) -> Iterator[Trouble]:
     free, total = server.disk_space() or (0, 0)
     if (least := server.settings.storage.warn_below) is None:
         # Writes are refused at the reserve, so only the space above it counts.
-        reserve = 0 if server.coordinator.store.capabilities.is_in_memory else server.settings.storage.reserve
+        reserve = 0 if server.coordinator.store.evicts else server.settings.storage.reserve
         usable = total - reserve
         least = reserve + int(min(usable * _SMALL_SHARE, max(usable * _LARGE_SHARE, _AMPLE_BYTES)))
     if total and free < least and server.coordinator.store.health.failure is None:

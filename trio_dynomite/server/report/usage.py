@@ -62,6 +62,6 @@ def usage_of(server: Server) -> Usage:
 def _keys_memory(server: Server) -> int | None:
     """Only a limit makes the node weigh its keys. Without one, they are about what the process has grown."""
     eviction, store = server.coordinator.eviction, server.coordinator.store
-    if not store.capabilities.is_in_memory:
+    if not store.evicts:
         return store.health.server_memory or None
     return eviction.used if eviction.limit else max(0, resident_bytes() - server.statistics.startup_bytes)

@@ -24,10 +24,10 @@ from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.frames import MISTAKES
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.gate import Gate
+from trio_dynomite.storage.on_server import OnServer
 from trio_dynomite.storage.remote.cache import Cache, CachedSlot, Commit, Entry
 from trio_dynomite.storage.remote.driver import Connection, Driver, FullError, Reply
 from trio_dynomite.storage.servers.pipe import LOST
-from trio_dynomite.storage.store import Store
 
 if TYPE_CHECKING:
     from trio_dynomite.storage.redis.room import Room
@@ -46,7 +46,7 @@ class _Waiter:
 
 
 @define(repr=False)
-class RemoteStore(Store):
+class RemoteStore(OnServer):
     """The records of one node, on a server that no one else writes to."""
 
     driver: Driver = field(kw_only=True)

@@ -19,6 +19,7 @@ loss of power.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from functools import partial
 from math import inf
 from typing import ClassVar
@@ -69,6 +70,8 @@ class RocksStore(InCore):
     """The records of one node in a RocksDB. The core's table is their cache. Not safe across threads."""
 
     capabilities: ClassVar[Capabilities] = ENGINES["rocksdb"]
+    fetches: ClassVar[bool] = True
+    read_cost: ClassVar[int] = 5
     disk: Disk = field(kw_only=True)
     room: Callable[[], int] = field(kw_only=True)
     """Returns the free bytes on the disk."""
@@ -213,6 +216,23 @@ class RocksStore(InCore):
     def uncounted(self, slot: int) -> int:
         """As in `Store`."""
         return self.records[slot].size if slot in self._book.tallies.uncounted else 0
+
+    def count_ahead(self, slots: range, now_ms: int) -> bool:
+        """As in `Store`. An older version has left them without tallies."""
+        room, some = KEYS_A_STEP, list[int]()
+        for slot in filter(self.uncounted, slots if self.is_numbered else ()):
+            if room <= 0:
+                with suppress(UnreadableError):  # the count itself reports it
+                    self.tally(some, now_ms)
+                    return True
+                break
+            some.append(slot)
+            room -= self.uncounted(slot)
+        return False
+
+    def expiring(self, slots: list[tuple[int, int]], now_ms: int) -> tuple[int, int]:
+        """As in `Store`, but for all slots, and without the time that is left."""
+        return len(self.expiry_index), 0
 
     def tally(self, slots: Sequence[int], now_ms: int) -> Mapping[int, Tally]:
         """As in `Store`. A key also counts as expiring if one of its fields does."""

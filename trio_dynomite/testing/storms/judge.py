@@ -48,7 +48,7 @@ def are_alike(simulation: Simulation) -> bool:
 def _diverged(simulation: Simulation) -> Iterator[str]:
     """Check that all replicas of a key have equal records. Servers without lists of keys converge only on
     reads."""
-    if all(node.coordinator.store.capabilities.is_scannable for node in simulation.nodes.values()):
+    if not any(node.coordinator.store.why_unlisted for node in simulation.nodes.values()):
         yield from differences(simulation.nodes)
 
 

@@ -3,6 +3,7 @@
 import pytest
 
 from trio_dynomite.cluster.liveness import busy
+from trio_dynomite.storage.memory import MemoryStore
 from trio_dynomite.testing.sim_cluster import SimCluster
 
 pytestmark = pytest.mark.slow
@@ -22,7 +23,7 @@ def test_work_without_end_is_waited_for_only_up_to_the_bound(monkeypatch: pytest
 def test_a_copy_above_the_limit_is_refused_before_it_changes_anything(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(busy, "_COPIED_IN_MEMORY", 2)
+    monkeypatch.setattr(MemoryStore, "copy_max", 2)
     cluster = SimCluster.started("a1 b1 c1")
     cluster.ask("a1", "HSET {k}h a 1 b 2 c 3", "RPUSH {k}l a b c", "SADD {k}s a b c", "ZADD {k}z 1 a 2 b 3 c")
     copies = ["RENAME {k}h TO", "COPY {k}l TO REPLACE", "SUNIONSTORE TO {k}s", "ZUNIONSTORE TO 1 {k}z"]

@@ -31,7 +31,7 @@ def repair(session: Session, args: list[bytes]) -> bytes | None:
         raise CommandError(
             f"ERR CLUSTER REPAIR NOW [first-slot last-slot], or STATUS, not {shown} with {len(args) - 3} more"
         )
-    if not session.server.coordinator.store.capabilities.is_scannable:
+    if not session.server.coordinator.roster.settings.copies:
         raise CommandError("ERR replicas are not compared with memcached as storage, or in a plain cache")
     slots = [integer_argument(arg) for arg in args[3:]]
     if slots and not 0 <= slots[0] <= slots[1] < SLOT_COUNT:

@@ -269,10 +269,7 @@ def key_counts(server: Server, share: Callable[[ReplicaSet], bool] | None = None
         ]
     numbered = server.census.tallies(slots)
     keys = sum([store.key_count(first, last) for first, last in slots])
-    on_disk = store.capabilities.is_on_disk
-    expires, left_ms = (
-        (len(store.expiry_index), 0) if on_disk else store.expiring(slots, coordinator.turn.present_ms)
-    )
+    expires, left_ms = store.expiring(slots, coordinator.turn.present_ms)
     keys -= sum([tally[0] for tally in numbered.values()])
     expires = max(0, min(keys, expires - sum([tally[1] for tally in numbered.values()])))
     if keys <= 0:  # as on a proxy, whose census has all databases
