@@ -8,6 +8,7 @@ from benchmarks.measure import Plan
 from benchmarks.running import PARTS, prepare, programs, say
 from benchmarks.tables import aligned
 from benchmarks.workloads import WORKLOADS, scaled
+from trio_dynomite.model import ENGINES
 
 
 def main(arguments: list[str] | None = None) -> None:
@@ -28,6 +29,7 @@ def main(arguments: list[str] | None = None) -> None:
     parser.add_argument(
         "--beside", type=Path, metavar="CHECKOUT", help="compare workloads with another version"
     )
+    parser.add_argument("--engine", choices=ENGINES, default="memory", help="for --beside; default memory")
     options = parser.parse_args(arguments)
     options.only = options.only or (names if options.beside else ["setups", *names])
     if options.beside and not any(options.beside.glob("trio_dynomite/native/*.so")):
@@ -45,7 +47,9 @@ def main(arguments: list[str] | None = None) -> None:
         if name in PARTS:
             texts = list(PARTS[name](plan).values())
         elif options.beside:
-            texts = [aligned(list(versions.rows(workloads[name], options.beside.resolve(), plan)))]
+            texts = [
+                aligned(list(versions.rows(workloads[name], options.beside.resolve(), plan, options.engine)))
+            ]
         else:
             texts = [aligned(real_work.cells(real_work.measure([workloads[name]], plan)))]
         print("", *texts, sep="\n\n", flush=True)

@@ -17,11 +17,12 @@ from benchmarks.real_work import prepared
 from benchmarks.workloads import Workload
 
 
-def rows(workload: Workload, checkout: Path, plan: Plan) -> Iterator[list[str]]:
+def rows(workload: Workload, checkout: Path, plan: Plan, engine: str = "memory") -> Iterator[list[str]]:
     """The table, with headings. If all clients use one node, that forwards two thirds of their writes."""
     yield ["workload", "clients use", "in flight", "ratio", "quartiles"]
     with ExitStack() as stack:
-        clusters = [servers.cluster(servers.RACKS_QUORUM, checkout=one) for one in (checkout, None)]
+        storage = {"storage": {"engine": engine}}
+        clusters = [servers.cluster(servers.RACKS_QUORUM, storage, one) for one in (checkout, None)]
         both = [servers.processes(stack.enter_context(one)) for one in clusters]
         sites = [stack.enter_context(prepared(workload, nodes)) for nodes in both]
         for target, in_flight in product(("primaries", "one node"), (1, 16)):

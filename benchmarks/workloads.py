@@ -98,6 +98,12 @@ def _cache(chance: Random, at: int, tag: str) -> list[Words]:
     return [("GET", key) if chance.random() < 0.9 else ("SET", key, _VALUE * 2, "EX", "3600")]
 
 
+def _mixed(chance: Random, at: int, tag: str) -> list[Words]:
+    """A read and a write. Now and then, a command follows that the native core leaves to Python."""
+    key = f"app:{chance.randrange(_KEYS)}"
+    return [("GET", key), ("SET", key, _VALUE), *[("TIME",)] * (chance.random() < 0.05)]
+
+
 def _sessions(count: int) -> Workload:
     """Hashes of 10 fields, read whole or changed in two. Each use renews the TTL."""
 
@@ -220,6 +226,7 @@ WORKLOADS = (
     Workload(name="ycsb-a", operation=_ycsb(0.5), data=_hashes("user", _VALUE), target=1.5, quorum_target=5),
     Workload(name="ycsb-b", operation=_ycsb(0.95), data=_hashes("user", _VALUE), target=1.5, quorum_target=5),
     Workload(name="leaderboard", operation=_leaderboard, data=_boards, target=1.1, quorum_target=2.2),
+    Workload(name="mixed", operation=_mixed, data=_strings),
     Workload(name="list-queue", operation=_job, target=1.1, quorum_target=2.2),
     Workload(name="streams", operation=_message, data=_groups, target=1.3, quorum_target=2.5),
     Workload(name="limiter-multi", operation=_fixed_window, target=1.5, quorum_target=5),
