@@ -77,11 +77,11 @@ class Undo:
         """Keep the records of these keys, which are written next. Raises TooMuchToUndoError."""
         store = self.keyspace.store
         for key in keys:
-            if store.loaded_bytes > self._loaded_max:
-                raise TooMuchToUndoError(TOO_LARGE)
             if key not in self._replaced:
                 slot = store.slot_of(key)
                 self._replaced[key] = Replaced(slot, store.records[slot].get(key))
+            if store.loaded_bytes > self._loaded_max and len(self._replaced) > 1:  # one key may have any size
+                raise TooMuchToUndoError(TOO_LARGE)
 
     def commit(self) -> None:
         """Keep the writes, and publish the events."""
