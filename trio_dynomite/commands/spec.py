@@ -185,10 +185,6 @@ class CommandSpec:
     write: bool = field(init=False)
     write_kind: int = field(init=False)
     """What it announces, or OTHER_WRITE; 0 if it does not write."""
-    fixed_arity: int = field(init=False)
-    """The arity if it is exact, otherwise 0. Comparing numbers saves a call on the hot path."""
-    least_arity: int = field(init=False)
-    """The minimum number of arguments if there may be more, otherwise out of reach."""
     is_module: bool = field(init=False)
     """Whether the command belongs to a module of the storage server, which runs it."""
     has_one_key: bool = field(init=False)
@@ -214,8 +210,6 @@ class CommandSpec:
         self.write = "write" in self.flags or (self.script is not None and "readonly" not in self.flags)
         self.write_kind = (self.announces or OTHER_WRITE) if self.write else 0
         self.is_module = "module" in self.flags
-        self.fixed_arity = max(self.arity, 0)
-        self.least_arity = -self.arity if self.arity < 0 else 1 << 30
         one_key = self.routing is Routing.KEY and self.first == self.last > 0
         self.has_one_key = one_key and not (self.keys_of or self.blocking or self.more_keys or self.is_module)
         self.may_slice = self.has_one_key or (self.blocking is not None and not self.write)

@@ -74,13 +74,11 @@ CATEGORIES: dict[str, frozenset[str]] = {}
 container in a category belong to it, too."""
 TABLE: dict[bytes, CommandSpec] = {}
 """The node's own commands without subcommands, in lower and upper case."""
-QUICK: dict[bytes, CommandSpec] = {}
-"""Those of them that have one key, and are never slow."""
 
 
 def index() -> None:
     """Fill the tables from `FAMILIES`. The commands of modules are forgotten."""
-    for table in (SPECS, EVERY_SPEC, CATEGORIES, TABLE, QUICK, DATA_TYPES):
+    for table in (SPECS, EVERY_SPEC, CATEGORIES, TABLE, DATA_TYPES):
         table.clear()
     _enter([spec for specs in FAMILIES.values() for spec in specs])
     children = [child for spec in SPECS.values() for child in spec.subcommands.values()]
@@ -93,7 +91,6 @@ def index() -> None:
         if not spec.subcommands:
             TABLE[name] = TABLE[name.upper()] = spec
     DATA_TYPES.update({spec.data_type.name: spec.data_type for spec in EVERY_SPEC.values() if spec.data_type})
-    QUICK.update({name: spec for name, spec in TABLE.items() if spec.is_quick})
 
 
 def _enter(specs: list[CommandSpec]) -> None:
@@ -124,9 +121,8 @@ def learn(specs: Iterable[CommandSpec]) -> list[CommandSpec]:
             added.append(_in_place_of_own(spec))
             DATA_TYPES.pop(data_type.name if data_type else "", None)
     for name in [spec.name.encode() for spec in added]:
-        for table in (TABLE, QUICK):
-            table.pop(name, None)
-            table.pop(name.upper(), None)
+        TABLE.pop(name, None)
+        TABLE.pop(name.upper(), None)
     _enter(added)
     return added
 
@@ -168,7 +164,7 @@ def lookup(args: list[bytes]) -> CommandSpec:
     Raises:
         CommandError: the command or subcommand is unknown, or the number of arguments is wrong.
     """
-    spec = TABLE.get(args[0]) or find(args)
+    spec = find(args)
     if spec is None:
         raise CommandError(unknown(args))
     if not spec.takes(len(args)):

@@ -80,21 +80,6 @@ def elements_of(kind: int, payload: Any) -> list[bytes]:
     return elements
 
 
-def grow(record: Record, stamp: int, payload: Any) -> int | None:
-    """Add cells without expiry time to the body of `record`, the usual case, and return its previous digest.
-
-    If the record has no elements of that type, or is newer, do nothing and return None.
-    """
-    body = record[COUNTS]
-    if not isinstance(body, Cells) or not body.live or body.kind != payload[0] or stamp < record[STAMP]:
-        return None
-    before = body.digest
-    _merge_elements(body, record[STAMP], CELLS, stamp, payload, 0)
-    if stamp > body.made:
-        body.made = stamp
-    return before
-
-
 def _claimed(record: Record, claim: Cells) -> Record:
     """`record` after something was done to elements of the type of `claim`, which has none yet."""
     stamp, value, expiry, expires_ms, extra = record

@@ -23,7 +23,7 @@ cdef class Command:
         """`is_regular`: its spec says where its keys are, and nodes run it as clients send it."""
         self.spec, self.name = spec, spec.name.encode()
         self.form = _FORMS.get(spec.name, REGULAR if is_regular else IRREGULAR)
-        self.least, self.most = abs(spec.arity), spec.fixed_arity or ARGUMENTS_MAX
+        self.least, self.most = abs(spec.arity), _most_arguments(spec)
         self.first, self.last, self.step = spec.first, spec.last, spec.step
         self.writes, self.has_one_key = spec.write, spec.has_one_key
         self.announces, self.write_kind = spec.announces, spec.write_kind
@@ -60,7 +60,7 @@ cdef class Commands:
         """Leave these commands to Python, and take all others again."""
         cdef Command command
         for command in self.entries:
-            command.most = 0 if command.spec.name in names else command.spec.fixed_arity or ARGUMENTS_MAX
+            command.most = 0 if command.spec.name in names else _most_arguments(command.spec)
 
     cdef Command find(self, Request* request):
         """Return the command of a request; None if there is none, or if the number of arguments is wrong."""
@@ -91,3 +91,7 @@ cdef inline bint _is(const uint8_t* word, const uint8_t* name, size_t size) noex
         if word[at] != name[at] and not (c"A" <= word[at] <= c"Z" and word[at] | 32 == name[at]):
             return False
     return True
+
+
+cdef int _most_arguments(spec) except -1:
+    return spec.arity if spec.arity > 0 else ARGUMENTS_MAX

@@ -163,7 +163,7 @@ def _open(settings: Settings, path: Path, partitioner: Partitioner) -> Store:
     if settings.is_passthrough:
         from trio_dynomite.node.passthrough.store import PassthroughStore
 
-        return PassthroughStore(partitioner.slot)
+        return PassthroughStore(slot_function(partitioner))
     if settings.storage.engine == kinds.REDIS:
         return _on_redis(settings, path, partitioner)
     if settings.storage.engine == kinds.MEMCACHED:
@@ -242,7 +242,9 @@ def _on_memcached(settings: Settings, partitioner: Partitioner) -> Store:
     from trio_dynomite.storage.remote.unlisted import UnlistedStore
 
     driver = MemcachedDriver(settings.memcached.item_size, settings.repair.tombstone_grace)
-    return UnlistedStore(partitioner.slot, driver=driver, cache_bytes=settings.storage.cache, now_ms=wall_ms)
+    return UnlistedStore(
+        slot_function(partitioner), driver=driver, cache_bytes=settings.storage.cache, now_ms=wall_ms
+    )
 
 
 def _make(path: Path) -> None:

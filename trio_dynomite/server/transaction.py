@@ -34,7 +34,7 @@ from trio_dynomite.coordinator.multi_key import atomic
 from trio_dynomite.coordinator.requests.announcements import of_requests
 from trio_dynomite.coordinator.requests.internal_commands import TRANSACTION, VERSIONS
 from trio_dynomite.coordinator.requests.versions import versions_in
-from trio_dynomite.data.databases import MARK, split
+from trio_dynomite.data.databases import split
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.arrays import elements
 from trio_dynomite.protocol.replies import OK, array, error, is_error, is_failure
@@ -138,9 +138,7 @@ def _submit(
     connection = session.connection
     started = perf_counter()
     commands: list[Command] = [
-        one  # the usual case needs no call
-        if not database and one[0].has_one_key and max(one[1]) < MARK
-        else _for_nodes(session, one, database, shares=not watched)
+        _for_nodes(session, one, database, shares=not watched)
         for one, database in zip(requests, databases, strict=True)
     ]
     try:

@@ -50,7 +50,6 @@ from trio_dynomite.data.effect import (
     keys_in,
     unpack_record,
 )
-from trio_dynomite.data.elements import CELLS
 from trio_dynomite.data.long_string import LongString, divided
 from trio_dynomite.data.merge import drop_collected, fingerprint_of, merge, sparing, tears, without_old_counts
 from trio_dynomite.data.record import (
@@ -632,40 +631,13 @@ class Store(Listing):
         if self.on_new is not None:
             return self._quietly(self.apply, origin, effects)
         gaps: list[bytes] = []
-        all_records, sums, absent_at = self.records, self.sums, self.absent_at
-        fields, is_counted = iter(effects), self.usage is not None
-        if self.written is not None:
-            self.written.extend(effects[2::FIELDS])
-        if not self.is_numbered and max(effects[2::FIELDS], default=b"") >= MARK:
-            for key in effects[2::FIELDS]:
-                self.note_numbered(key)
-        for kind, slot, key, clock, payload, expires_ms in zip(*[fields] * FIELDS, strict=True):
-            stamp = clock << NODE_BITS | origin
-            if kind == PUT and payload is not None and not expires_ms and not is_counted:
-                # The common case, a value over nothing or over an older plain value, without a call.
-                records = all_records[slot]
-                old = records.get(key)
-                if old is None:
-                    if stamp > absent_at[slot]:
-                        records[key] = (stamp, payload, 0, 0, None)
-                        sums[slot] += hash_of(key) * stamp
-                        continue
-                elif old[0] < stamp and old[1] is not None and not old[2] and old[4] is None:
-                    records[key] = (stamp, payload, 0, 0, None)
-                    sums[slot] += hash_of(key) * (stamp - old[0])
-                    continue
-            elif kind == CELLS and type(payload) is list and not expires_ms and stamp > absent_at[slot]:
-                record = all_records[slot].get(key)
-                before = None if record is None else elements.grow(record, stamp, payload)
-                if record is not None and before is not None:
-                    self.grown(slot, key, record, before)
-                    continue
-            if not self._apply(slot, kind, key, stamp, payload, expires_ms):
+        for kind, slot, key, clock, payload, expires_ms in zip(*[iter(effects)] * FIELDS, strict=True):
+            if not self._apply(slot, kind, key, clock << NODE_BITS | origin, payload, expires_ms):
                 gaps.append(key)
         return gaps
 
     def _apply(self, slot: int, kind: int, key: bytes, stamp: int, payload: Any, expires_ms: int) -> bool:
-        """Merge one effect that is not a simple put. False: the earlier version is missing here."""
+        """Merge one effect. False: the earlier version is missing here."""
         if kind == FLUSH:
             self.flush(payload[0], payload[1], stamp)
             return True
@@ -678,6 +650,9 @@ class Store(Listing):
         if stamp <= horizon or (stamp <= self.flush_stamps[slot] and kind in (PUT, EXPIRE, COUNT)):
             return True
         self.on_effect(key, old, kind, stamp, payload)
+        if kind == PUT and type(payload) is bytes and old[COUNTS] is None and stamp > newest(old):
+            self.put(slot, key, stamp, payload, expires_ms)  # nothing of the old record is left to merge
+            return True
         if expires_ms and kind in elements.ACTS:
             self.dated_fields += len(payload)
         before = self.digest_here(slot, key)

@@ -6,7 +6,6 @@ from tests.engines import rocks_store
 from tests.rocks import counted
 from tests.unit.coordinator.lone_node import Lone, lone_node
 from tests.unit.coordinator.test_scan import PARTITIONERS
-from trio_dynomite.coordinator.all_keys import survey
 from trio_dynomite.data.databases import name_of
 from trio_dynomite.data.stamp import TICK
 from trio_dynomite.storage.contract import SLOTS
@@ -35,7 +34,7 @@ def test_dbsize_reads_few_records_with_any_partitioner(partitioner: str) -> None
 
 
 def test_the_databases_of_an_older_version_are_counted_in_steps(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(survey, "KEYS_A_STEP", 50)
+    monkeypatch.setattr("trio_dynomite.storage.rocksdb.store.KEYS_A_STEP", 50)
     lone, store = filled("murmur")
     store._book.tallies.uncounted = set(store.filled(range(SLOTS)))
     turns = lone.turns

@@ -109,7 +109,7 @@ class Calls:
             spec = self._simple.get(args[0].upper())
             if (
                 spec is not None
-                and ((size := len(args)) == spec.fixed_arity or size >= spec.least_arity)
+                and spec.takes(len(args))
                 and (key := args[spec.first]) in self.reached
                 and not (self.database or (will_write is None and spec.write))
             ):

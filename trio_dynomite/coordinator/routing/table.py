@@ -1,6 +1,5 @@
 """The routing table: finds the replica set of a key, of a position or of effects."""
 
-from binascii import crc_hqx
 from bisect import bisect_left
 from collections.abc import Callable, Iterable, Iterator, Mapping
 
@@ -15,7 +14,6 @@ from trio_dynomite.data.effect import FIELDS, FLUSH, Flat, first_of
 from trio_dynomite.model import Node
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.keyspace import StoreKeyspace
-from trio_dynomite.topology.partitioner import BRACE
 from trio_dynomite.topology.ring import Placement, Ring
 from trio_dynomite.topology.spans import Spans, common
 
@@ -218,36 +216,24 @@ def make_replica_sets(
     if ring.partitioner.ring_size == ring.partitioner.slot_count:  # else a token may cut a slot in two
         for part, replica_set in zip(ring.ranges, by_range, strict=True):
             by_slot += [replica_set] * part.size
-    of_key = _key_lookup(ring, by_slot, of_position)
-    return RoutingTable(
-        ring, list(made.values()), of_key, _locator(ring, by_slot, of_key, keyspace), of_position
-    )
+    of_key, locate = _lookups(ring, by_slot, of_position, keyspace)
+    return RoutingTable(ring, list(made.values()), of_key, locate, of_position)
 
 
-def _key_lookup(
-    ring: Ring, by_slot: list[ReplicaSet], of_position: Callable[[int], ReplicaSet]
-) -> Callable[[bytes], ReplicaSet]:
-    position_of = ring.partitioner.position
-    if by_slot:
-        return lambda key: by_slot[position_of(key)]
-    return lambda key: of_position(position_of(key))
+def _lookups(
+    ring: Ring, by_slot: list[ReplicaSet], of_position: Callable[[int], ReplicaSet], keyspace: StoreKeyspace
+) -> tuple[Callable[[bytes], ReplicaSet], Callable[[bytes], ReplicaSet]]:
+    """Return `of_key` and `locate`."""
+    position_of, slot_of = ring.partitioner.position, keyspace.store.slot_of
 
-
-def _locator(
-    ring: Ring, by_slot: list[ReplicaSet], of_key: Callable[[bytes], ReplicaSet], keyspace: StoreKeyspace
-) -> Callable[[bytes], ReplicaSet]:
-    slot_of, mask = ring.partitioner.slot, SLOTS - 1
-
-    def locate_hashed(key: bytes) -> ReplicaSet:
-        keyspace.slot, keyspace.key = slot_of(key), key
-        return of_key(key)
+    def of_key(key: bytes) -> ReplicaSet:
+        return by_slot[slot_of(key)] if by_slot else of_position(position_of(key))
 
     def locate(key: bytes) -> ReplicaSet:
-        keyspace.slot = slot = slot_of(key) if BRACE in key else crc_hqx(key, 0) & mask
-        keyspace.key = key
-        return by_slot[slot]
+        keyspace.key, keyspace.slot = key, slot_of(key)
+        return by_slot[keyspace.slot] if by_slot else of_key(key)
 
-    return locate if by_slot else locate_hashed
+    return of_key, locate
 
 
 def _make_replica_set(

@@ -11,7 +11,7 @@ import hiredis
 from attrs import define, field
 
 from trio_dynomite.commands.spec import OTHER_WRITE, CommandSpec
-from trio_dynomite.commands.table import QUICK
+from trio_dynomite.commands.table import TABLE
 from trio_dynomite.data.databases import MARK
 from trio_dynomite.node.passthrough.backend import PlainCache
 from trio_dynomite.node.passthrough.outcomes import builds, probe
@@ -38,7 +38,6 @@ _REFUSED = frozenset(
         "function|load",
     ]
 )
-_NONE: list[bytes] = []
 _WITHOUT = "ERR {} does not work in a plain cache (redis.stamps)"
 
 
@@ -55,39 +54,14 @@ class Replicated:
     """The keys to check, if it builds on their values."""
 
 
-@define(eq=False, init=False)
+@define(eq=False)
 class Group(Place):
     """Commands that the server runs one after the other."""
 
-    client: PassthroughSession = field(kw_only=True)
     cache: PlainCache = field(kw_only=True)
     size: int = field(kw_only=True)
     replicated: Sequence[Replicated] = field(kw_only=True)
     flushes: int = field(kw_only=True)
-
-    def __init__(
-        self,
-        client: PassthroughSession,
-        cache: PlainCache,
-        size: int,
-        replicated: Sequence[Replicated],
-        requests: int,
-    ) -> None:
-        # Written out because it runs for every request. The queue may read any field of a place.
-        self.client, self.cache, self.size, self.replicated = client, cache, size, replicated
-        self.flushes = cache.store.flushes
-        self.reply = self.batch = self.reading = self.then = self.messages = None
-        self.is_blocked = self.is_unheard = self.writes = False
-        self.connection, self.need, self.failure, self.specs = client.connection, 0, b"", ()
-        self.promised, self.requests, self.asked_s = _NONE, requests, cache.turn.mono_s
-
-    def replied_one(self, reply: Any) -> None:
-        """Take the reply to a single command."""
-        if self.replicated or reply is LOST or reply[0] in ERRORS:
-            self.replied(LOST if reply is LOST else [reply])
-            return
-        self.cache.load.end(self.size)
-        self._answer(reply)
 
     def replied(self, replies: Any) -> None:
         """Take all replies. If the server is lost, this session of the node ends."""
@@ -99,7 +73,8 @@ class Group(Place):
         reply = b"".join(replies)
         if reply.find(b"-") >= 0:
             self._count_errors(replies)
-        self._answer(reply)
+        self.reply = reply
+        self.connection.touch()
 
     def _replicate(self, replies: list[bytes]) -> None:
         """Send the writes to the other replicas, and remove the replies about keys."""
@@ -115,23 +90,12 @@ class Group(Place):
             if replicated.keys:
                 del replies[replicated.at - len(replicated.keys) : replicated.at]
 
-    def _answer(self, reply: bytes) -> None:
-        client = self.client
-        if client.hears_at_once(self):
-            client.server.statistics.durations.late.append(
-                (self.cache.turn.mono_s - self.asked_s, self.requests)
-            )
-            self.connection.pipe.write(reply)
-        else:
-            self.reply = reply
-            self.connection.touch()
-
     def _count_errors(self, replies: list[bytes]) -> None:
         for reply in replies:
             if reply[0] in ERRORS:
                 self.cache.store.note_error(reply)
                 text = reply[1:].split(b"\r", 1)[0].decode("utf-8", "replace")
-                self.client.server.statistics.tallies.gave_error(text)
+                self.connection.shared.statistics.tallies.gave_error(text)
 
 
 @define(eq=False)
@@ -143,45 +107,6 @@ class PassthroughSession(Session):
         if spec.name in _REFUSED:
             return error(_WITHOUT.format(spec.name.replace("|", " ").upper()))
         return Session.execute(self, spec, args)
-
-    def hears_at_once(self, group: Group) -> bool:
-        """Whether the client waits only for `group`, which then leaves the queue."""
-        connection = self.connection
-        queue = connection.queue
-        if len(queue) != 1 or connection.backlog.is_put_off or connection.is_closing or queue[0] is not group:
-            return False
-        queue.popleft()
-        return True
-
-    def _run_all(self, commands: list[list[bytes]], size: int) -> None:
-        if len(commands) > 1 or self.connection.backlog.is_put_off or not self._passes_alone(commands[0]):
-            Session._run_all(self, commands, size)
-
-    def _passes_alone(self, args: list[bytes]) -> bool:
-        """Send the only command of a read, if it builds on no value: the fast path."""
-        state = self.state
-        spec, server = QUICK.get(args[0]), self.server
-        if spec is None or not ((size := len(args)) == spec.fixed_arity or size >= spec.least_arity):
-            return False
-        if args[spec.first] >= MARK:  # the key may need another name
-            return False
-        replica_set = server.coordinator.table.locate(args[spec.first])
-        replicated: Sequence[Replicated] = ()
-        if spec.write:
-            is_ours = replica_set.is_ready and not replica_set.acks[self.connection.write_level]
-            if not replica_set.is_alone:
-                is_ours = is_ours and not builds(spec, args)
-                replicated = (Replicated(0, replica_set, spec, args),)
-        else:
-            is_ours = replica_set.serves
-        if not is_ours or not self._may_pass or len(self.connection.queue) > QUEUE_MAX:
-            return False
-        state.last_active_s, state.last_command = server.coordinator.turn.mono_s, spec.name
-        state.commands += 1
-        server.statistics.commands += 1
-        server.statistics.tallies.of(spec.name).calls += 1
-        self._pass_on(pack(tuple(args)), 1, replicated)  # type: ignore[arg-type]
-        return True
 
     def run_ready(self, commands: list[list[bytes]]) -> None:
         """As in `Runner`."""
@@ -216,56 +141,36 @@ class PassthroughSession(Session):
 
     def _count_ours(self, commands: list[list[bytes]], replicated: list[Replicated]) -> int:
         """Return how many commands, from the first, this node's server may run now."""
-        spec_of, locate, level = QUICK.get, self.server.coordinator.table.locate, self.connection.write_level
-        counts: dict[str, int] = {}
-        last, since, at = None, 0, 0
+        locate, level = self.server.coordinator.table.locate, self.connection.write_level
         for at, args in enumerate(commands):
-            spec = spec_of(args[0])
-            if spec is None or not ((size := len(args)) == spec.fixed_arity or size >= spec.least_arity):
-                break
-            if args[spec.first] >= MARK:
-                break
-            replica_set = locate(args[spec.first])
-            if spec.write:
-                if not replica_set.is_ready or replica_set.acks[level]:
-                    break
-                if not replica_set.is_alone:
-                    replicated.append(
-                        Replicated(
-                            at, replica_set, spec, args, [args[spec.first]] if builds(spec, args) else ()
-                        )
-                    )
-            elif not replica_set.serves:
-                break
-            if spec is not last:
-                if last is not None:
-                    counts[last.name] = counts.get(last.name, 0) + at - since
-                last, since = spec, at
-        else:
-            at += 1
-        if last is not None:
-            counts[last.name] = counts.get(last.name, 0) + at - since
-            self.state.last_command = last.name
-            for name, calls in counts.items():
-                self.server.statistics.tallies.of(name).calls += calls
-        return at
+            spec = TABLE.get(args[0])
+            if spec is None or not (spec.is_quick and spec.takes(len(args))) or args[spec.first] >= MARK:
+                return at
+            key = args[spec.first]
+            replica_set = locate(key)
+            may_write = replica_set.is_ready and not replica_set.acks[level]
+            if not (may_write if spec.write else replica_set.serves):
+                return at
+            if spec.write and not replica_set.is_alone:
+                checked = [key] if builds(spec, args) else []
+                replicated.append(Replicated(at, replica_set, spec, args, checked))
+            self.state.last_command = spec.name
+            self.server.statistics.tallies.of(spec.name).calls += 1
+        return len(commands)
 
     def _pass_on(self, data: bytes, count: int, replicated: Sequence[Replicated]) -> None:
         connection = self.connection
         cache: PlainCache = self.server.coordinator.router.backend  # type: ignore[assignment]
         store, size = cache.store, len(data)
-        group = Group(self, cache, size, replicated, count)
+        group = Group(
+            connection, requests=count, cache=cache, size=size, replicated=replicated, flushes=store.flushes
+        )
         connection.queue.append(group)
         connection.unanswered.add(OTHER_WRITE, None)
         cache.load.begin(size)
         store.speak(connection.resp)
         store.passed += count
-        if replicated:
-            count += sum([len(each.keys) for each in replicated])
-        if count == 1:
-            store.connection.send(data, group.replied_one)
-        else:
-            store.connection.send_all(data, count, group.replied)
+        store.connection.send_all(data, count + sum([len(each.keys) for each in replicated]), group.replied)
 
 
 def _encoded(commands: list[list[bytes]], replicated: list[Replicated]) -> bytes:
