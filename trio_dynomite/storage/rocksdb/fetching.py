@@ -32,10 +32,10 @@ from trio_dynomite.storage.rocksdb.ranges import Pace, Ranges
 
 _BATCH_MAX, _LARGE = 256, 64
 """Only a disk that needs no waiting gets large batches."""
-_FIRST = 16
-"""At most so many of a waiter's records come first. Of the others, as many follow as seem to fit."""
+_FIRST, _GROWTH, _ROUND_MAX = 16, 4, 64
+"""A waiter's records come in rounds that grow, since only reading a record shows its size."""
 _SHARES, _SHARE_MIN = 4, 1 << 20
-"""They fit into a share of the cache. More would push each other out before they are used."""
+"""The rounds end at a share of the cache. More records would push each other out before they are used."""
 _BATCH_S = 0.002
 """How long a batch should take."""
 _CROWD, _SHARED_MAX = 12, 3
@@ -63,9 +63,9 @@ class _Waiter:
     then: Callable[[], None]
     used: Callable[[], Used] | None
     """None: the elements were asked for."""
-    first: int
-    others: Sequence[bytes]
-    """The missing records behind the `first` ones."""
+    missing: Sequence[bytes]
+    asked: int
+    """How many of the missing records were in its rounds so far."""
     filled_before: int
     ranges: Iterable[Range | None] | None = None
     """None: it walks through no body, or has had its turn."""
@@ -121,6 +121,8 @@ class Fetcher:
     """Bytes of all records that were fetched."""
     _first: int = _FIRST
     """How many records come first: fewer after large ones."""
+    _has_many: bool = False
+    """Whether a waiter with very many records has begun a round since `makes_progress`."""
     _has_found: bool = False
     """Whether such a request has read in this turn."""
     _read_s: float = 2 * _STOP_S
@@ -143,7 +145,8 @@ class Fetcher:
     def makes_progress(self) -> bool:
         """Whether ranges are read, or very many keys, of which some came since the last call."""
         before, self._fetched_before = self._fetched_before, self.fetched
-        return self.ranges.is_at_work or (len(self.wanted) >= self.disk.tuning.many and self.fetched > before)
+        has_many, self._has_many = self._has_many or len(self.wanted) >= self.disk.tuning.many, False
+        return self.ranges.is_at_work or (has_many and self.fetched > before)
 
     def when_read(self, ranges: Iterable[Range | None], then: Callable[[], None]) -> bool:
         """As in `Ranges`."""
@@ -164,9 +167,9 @@ class Fetcher:
         missing = self.cache.missing(names)
         if used is None and not missing:
             return True
-        waiter = _Waiter(names, then, used, self._first, missing[self._first :], self._filled)
+        waiter = _Waiter(names, then, used, missing, self._first, self._filled)
         self.is_used = True
-        return self._has_records(waiter, missing[: waiter.first]) and self._has_rest(waiter)
+        return self._has_records(waiter, missing[: waiter.asked]) and self._has_rest(waiter)
 
     def _has_records(self, waiter: _Waiter, missing: list[bytes]) -> bool:
         if missing and (self._served or self.headers.pending):
@@ -182,13 +185,18 @@ class Fetcher:
         return self._has_others(waiter) and self._has_entries(waiter) and self._has_ranges(waiter)
 
     def _has_others(self, waiter: _Waiter) -> bool:
-        others, waiter.others = waiter.others, ()
-        if not others or self.reader is None or self.disk.error is not None:
-            return True
         share = max(self.cache.bytes_max // _SHARES, _SHARE_MIN)
-        fitting = waiter.first * share // (self._filled - waiter.filled_before + 1)
-        self._first = min(max(fitting, 1), _FIRST)
-        return self._has_records(waiter, self.cache.missing(others[: max(fitting - waiter.first, 0)]))
+        while (asked := waiter.asked) < len(waiter.missing) and self.reader and self.disk.error is None:
+            fitting = asked * share // (self._filled - waiter.filled_before + 1)
+            self._first = min(max(fitting, 1), _FIRST)
+            if fitting <= asked:
+                break
+            waiter.asked = min(fitting, _GROWTH * asked, asked + _ROUND_MAX)
+            self._has_many |= len(waiter.missing) >= self.disk.tuning.many
+            if not self._has_records(waiter, self.cache.missing(waiter.missing[asked : waiter.asked])):
+                return False
+        waiter.missing = ()
+        return True
 
     def _has_entries(self, waiter: _Waiter) -> bool:
         find, waiter.used = waiter.used, None

@@ -67,13 +67,16 @@ def test_key_named_twice_is_not_prefetched_once_it_is_in_memory(
     assert simulation.ask(HOME, Level.DC_ONE, b"GET", b"k") == b"$3\r\nnew\r\n"
 
 
-@pytest.mark.parametrize(("size", "fetched"), [(100, [100, 100]), (30_000, [34, 34]), (300_000, [16, 3])])
+@pytest.mark.parametrize(
+    ("small", "size", "fetched"),
+    [(0, 100, [100, 100]), (0, 30_000, [34, 34]), (0, 300_000, [16, 3]), (16, 300_000, [64, 64])],
+)
 def test_only_the_first_of_many_large_records_are_prefetched(
-    uses_core: bool, size: int, fetched: list[int]
+    uses_core: bool, small: int, size: int, fetched: list[int]
 ) -> None:
     simulation, keys = a_cluster([1], uses_core), [b"%d" % number for number in range(100)]
     for key in keys:
-        simulation.ask(HOME, Level.DC_ONE, b"SET", key, b"x" * size)
+        simulation.ask(HOME, Level.DC_ONE, b"SET", key, b"x" * (size if int(key) >= small else 1))
     store, seen = store_of(simulation), []
 
     for _ in fetched:
