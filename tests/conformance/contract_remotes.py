@@ -135,6 +135,7 @@ class RedisEngine(RemoteEngine):
         store = ListedStore(
             slot_of, driver=RedisDriver(slot_of), cache_bytes=CACHE_BYTES, now_ms=lambda: NOW_MS
         )
+        store.observe = lambda stamp: None
         store.connection = self.wire
         return store
 
@@ -156,5 +157,6 @@ class MemcachedEngine(RemoteEngine):
         """As in `RemoteEngine`."""
         driver = MemcachedDriver(1 << 20, grace_s=600.0)
         store = UnlistedStore(slot_of, driver=driver, cache_bytes=CACHE_BYTES, now_ms=lambda: NOW_MS)
+        store.observe = lambda stamp: None
         store.connection = self.wire
         return store

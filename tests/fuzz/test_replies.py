@@ -95,8 +95,11 @@ def make_store(kind: str) -> RemoteStore:
     """Make a store without a connection."""
     settings: dict[str, Any] = {"cache_bytes": 1 << 20, "now_ms": lambda: 1_700_000_000_000}
     if kind == "redis":
-        return ListedStore(redis_slot, driver=RedisDriver(redis_slot), **settings)
-    return UnlistedStore(redis_slot, driver=MemcachedDriver(1 << 20, 60.0), **settings)
+        store = ListedStore(redis_slot, driver=RedisDriver(redis_slot), **settings)
+    else:
+        store = UnlistedStore(redis_slot, driver=MemcachedDriver(1 << 20, 60.0), **settings)
+    store.observe = lambda stamp: None
+    return store
 
 
 @pytest.mark.parametrize("kind", FOUND)

@@ -121,7 +121,8 @@ class SlowDisk(SimDisk):
         )
         store.fetcher.reader, store.name_lists = self, partial(DiskNameLists, self._path)
         store.start = store.start.after(self._last, b"", engine="", place="", boot=str(self._boots))
-        Syncing(store, lambda act: act())  # it sets `sync_now`; its task needs threads, so `_sync` is that
+        # It sets `sync_now`. Its task needs threads, so `_sync` is that.
+        Syncing(store, lambda act: act(), lambda seconds: None)
         self._sync_now = store.sync_now
         store.sync, store.sync_now = partial(self._sync, store), partial(self._sync_in_turn, store)
         return store

@@ -52,7 +52,7 @@ async def running(path: str, durability: str) -> AsyncIterator[tuple[RocksStore,
     store = open_store(path, redis_slot, "slots", tuning=Tuning(durability=durability))
     store.disk.database = slow = Slow(store.disk.database)
     async with trio.open_nursery() as nursery:
-        nursery.start_soon(Syncing(store, lambda act: act()).run)
+        nursery.start_soon(Syncing(store, lambda act: act(), lambda seconds: None).run)
         await trio.testing.wait_all_tasks_blocked()
         yield store, slow
         slow.waits, slow.failure = False, None
@@ -175,7 +175,7 @@ async def test_with_durability_everysec_no_write_waits(path: str, monkeypatch: p
 async def test_requested_sync_is_reported_when_it_has_ended(path: str, failure: str | None) -> None:
     store, ended = open_store(path, redis_slot, "slots", tuning=Tuning(durability="none")), list[str | None]()
     store.disk.database = slow = Slow(store.disk.database)
-    task, slow.failure = Syncing(store, lambda act: act()), failure
+    task, slow.failure = Syncing(store, lambda act: act(), lambda seconds: None), failure
     async with trio.open_nursery() as nursery:
         nursery.start_soon(task.run)
         keyspace(store).put(b"a", b"v")

@@ -56,7 +56,7 @@ class Proxies:
     view: Callable[[], View] = field(init=False)
     settings: Callable[[], dict[str, Any]] = field(init=False)
     """As in `ClusterSettings`."""
-    on_forgotten: Callable[[Peer], object] = lambda peer: None
+    on_forgotten: Callable[[Peer], object] = field(init=False)
     _acceptors: dict[Peer, Acceptor] = field(factory=dict)
     """Of those that are connected."""
     _told: View | None = None

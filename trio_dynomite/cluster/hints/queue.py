@@ -44,7 +44,7 @@ class HintBudget:
     """Wall-clock time, updated a few times a second."""
     is_large: Callable[[bytes], bool] = lambda key: False
     """Whether a key has a collection that should not be sent whole."""
-    on_patch: Callable[[bytes, int, Flat], None] = lambda key, clock, payload: None
+    on_patch: Callable[[bytes, int, Flat], None] = field(init=False)
     """Called with each patch that a replica misses."""
     touched: list[HintQueue] = field(factory=list)
     """Queues with changes for their logs."""

@@ -56,7 +56,7 @@ class Acceptor:
     unflushed: list[Acceptor]
     """The roster's."""
     report: Callable[[Peer], Report]
-    acknowledge: Callable[[], None] = lambda: None
+    acknowledge: Callable[[], None] = field(init=False)
     """Acknowledges the merged effects."""
     is_of_proxy: bool = False
     is_closed: bool = False

@@ -36,7 +36,7 @@ class Gaps:
     is_far: bool = False
     """Each step takes long, and delays the acknowledgements of all later frames."""
     asker: Asker | None = None
-    ask_late: Callable[[Gap], None] = lambda gap: None
+    ask_late: Callable[[Gap], None] = field(kw_only=True)
     """Sends a question that has waited for another peer's answer."""
     _is_closed: bool = False
     _wholes: dict[bytes, int] = field(factory=dict)

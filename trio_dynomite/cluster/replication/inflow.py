@@ -47,7 +47,7 @@ class Inflow:
     def __attrs_post_init__(self) -> None:
         roster, peer = self.roster, self.acceptor.peer
         asker = roster.asker(peer, lambda: len(self.acceptor.frames.reader.rest))
-        self._gaps = Gaps(roster.keyspace, roster.is_far(peer), asker, self._ask)
+        self._gaps = Gaps(roster.keyspace, roster.is_far(peer), asker, ask_late=self._ask)
         self._joint, self.acceptor.acknowledge = JointFrames(roster.store), self._acknowledge
 
     def on_guard(self, guard: Guard) -> None:

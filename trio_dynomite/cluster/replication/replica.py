@@ -52,14 +52,14 @@ class Replica:
     keyspace: StoreKeyspace
     gaps_filled: int = 0
     """Number of records, or parts of them, that were sent because another replica had no earlier version."""
-    on_arrived: Callable[[int], None] = lambda stamp: None
+    on_arrived: Callable[[int], None] = field(init=False)
     """Called with the newest timestamp of each frame."""
     _shared: dict[str, list[int]] = field(factory=dict)
     """For each peer, the slots of which both nodes have copies."""
     _beside: dict[str, set[int]] | None = None
-    proves_deletion: Callable[[bytes, int], bool] = lambda key, horizon: True
+    proves_deletion: Callable[[bytes, int], bool] = field(init=False)
     """Whether an unknown key counts as deleted at the GC horizon of its slot (`recovery/horizon.py`)."""
-    on_offer_taken: Callable[[Peer, int], None] = lambda peer, size: None
+    on_offer_taken: Callable[[Peer, int], None] = field(init=False)
     """Called with the real size of hints: those of large records are only offers."""
 
     @property

@@ -83,7 +83,7 @@ class PassthroughStore(OnServer):
     gone."""
     dropped: int = 0
     """How often keys were deleted because a write was missed or refused."""
-    may_lack_hints: Callable[[], bool] = lambda: False
+    may_lack_hints: Callable[[], bool] = field(init=False)
     """Whether a peer may still have hints for this node."""
     _resp: int = 2
     """The protocol version of the server's replies now."""

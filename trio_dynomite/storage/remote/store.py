@@ -62,7 +62,7 @@ class RemoteStore(OnServer):
     """Checks whether the server is full, if that is possible."""
     conflicts: int = 0
     """How often the server had another version than the one read."""
-    observe: Callable[[int], None] = lambda stamp: None
+    observe: Callable[[int], None] = field(init=False)
     """Called with the newest timestamp of whatever is fetched, so that new ones are higher."""
     _wanted: dict[bytes, list[_Waiter]] = field(factory=dict)
     """Keys that are being fetched, and the requests that wait for them."""

@@ -39,7 +39,7 @@ class Syncing:
     store: RocksStore
     turn: Callable[[Callable[[], None]], object]
     """Runs a function in a turn of the hub."""
-    expect: Callable[[float], None] = lambda seconds: None
+    expect: Callable[[float], None]
     """Called before a sync in a turn, with the time that a slow disk needs for it, if that is long."""
     _wanted: trio.Event = field(factory=trio.Event)
     _callbacks: list[OnSaved] = field(factory=list)

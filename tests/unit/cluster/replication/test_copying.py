@@ -22,7 +22,7 @@ class Node:
         if value is not None:
             ks.put(b"k", value)
         self.copying = Copying(ks.store, self.turn)
-        self.first = Gaps(ks, asker=Asker(self.copying, lambda: self.arrived))
+        self.first = Gaps(ks, asker=Asker(self.copying, lambda: self.arrived), ask_late=lambda gap: None)
         self.second = Gaps(ks, asker=Asker(self.copying, lambda: 0), ask_late=self.late.append)
         assert self.first.found([b"k"], 1) is not None
         self.is_waiting = self.second.found([b"k"], 1) is None

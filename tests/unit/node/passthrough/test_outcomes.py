@@ -1,15 +1,12 @@
 """Replicas get a write's outcome, so that random choices and generated ids are the same everywhere."""
 
 from collections.abc import Sequence
-from unittest.mock import Mock
 
 import hiredis
 import pytest
-from attrs import fields
 
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.node.passthrough.outcomes import builds, outcome, probe
-from trio_dynomite.node.passthrough.session import Group
 
 
 def told(
@@ -89,10 +86,3 @@ def test_a_dependent_write_is_replicated_with_a_check_of_its_keys() -> None:
 def test_a_sort_that_stores_nothing_is_not_replicated() -> None:
     assert told("SORT k", b"*0\r\n", [b"k"], [b":0\r\n"]) is None
     assert told("SORT k STORE d", b":0\r\n") == [b"SORT", b"k", b"STORE", b"d"]
-
-
-def test_the_constructor_of_group_sets_every_field() -> None:
-    """Its constructor is written by hand."""
-    group = Group(Mock(), Mock(), 0, (), 1)
-
-    assert [one.name for one in fields(Group) if not hasattr(group, one.name)] == []

@@ -46,6 +46,7 @@ class TinyServer:
         self.held.clear()
         store = PassthroughStore(partitioner.slot)
         store.connection = self
+        store.may_lack_hints = lambda: False
         return store
 
     def send(self, data: bytes, on_reply: Callable[[Any], None]) -> None:

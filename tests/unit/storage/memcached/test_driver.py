@@ -141,6 +141,7 @@ class Server:
 def test_write_newer_than_a_flush_is_stored_again_after_memcached_flush_all() -> None:
     server = Server()
     store = UnlistedStore(redis_slot, driver=DRIVER, cache_bytes=1 << 20, now_ms=lambda: NOW_MS)
+    store.observe = lambda stamp: None
     store.connection = server
     store.fetch([b"new", b"old"], lambda: None)
     store.put(redis_slot(b"new"), b"new", STAMP + (9 << 32), b"kept", 0)

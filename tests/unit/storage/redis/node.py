@@ -100,6 +100,7 @@ class RemoteNode(Node):
     def make_store(self) -> RemoteStore:
         driver = RedisDriver(SLOT_OF)
         store = ListedStore(SLOT_OF, driver=driver, cache_bytes=self.cache_bytes, now_ms=lambda: self.now_ms)
+        store.observe = lambda stamp: None
         store.connection = self.wire
         return store
 

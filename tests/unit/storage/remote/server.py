@@ -58,6 +58,7 @@ def connected(server: SimServer | None = None, cache_bytes: int = 1 << 20) -> tu
     connection = Server(held)
     driver = SimListingDriver(redis_slot, bundle_max=3)  # so that a turn needs several bundles
     store = ListedStore(redis_slot, driver=driver, cache_bytes=cache_bytes, now_ms=lambda: NOW_MS)
+    store.observe = lambda stamp: None
     store.connection = connection
     begun: list[bool] = []
     store.begin(lambda: begun.append(True))
