@@ -39,7 +39,7 @@ class Discovery:
         self._second_best: dict[Address, None] = {}
         """The nodes that have answered from a minority or from afar, since the last better answer."""
         self._members_request = _INFO
-        """Older versions know only INFO, which many users may not send."""
+        """A user may lack the permission for either request."""
         self._pinged_s = 0.0
         self._token_map: Topology | None = None
         self._map_due_s = 0.0

@@ -395,7 +395,6 @@ def _log_slow(server: Server, session: Session, slow: bytes | list[bytes], secon
 
 
 def _set_ring(core: Core, table: RoutingTable, sender: Sender) -> None:
-    sender.native_effects = Effects
     natives = []
     for replica_set in table.replica_sets:
         if replica_set.native is None:

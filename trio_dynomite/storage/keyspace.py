@@ -301,10 +301,7 @@ class StoreKeyspace(Reads):
         if record is None or record[1] is None or 0 < record[3] <= self.clock.now_ms:
             self._count(key, False)
             return None
-        if self.looked is None:  # as in `_count`, without a call
-            self.hits += 1
-        elif self.looked is not NOT_READ:
-            self._count(key, True)
+        self._count(key, True)
         if self.accesses is not None:
             self.accesses.note_read(slot, key)
         if record[4] is None:

@@ -85,9 +85,6 @@ class Undo:
 
     def commit(self) -> None:
         """Keep the writes, and publish the events."""
-        if self._outer is None and not self._held:  # hot: most scripts
-            self._end()
-            return
         for publish in self.close():
             publish()
 

@@ -73,7 +73,7 @@ class Calls:
     is_unrestricted: bool = field(default=False, init=False)
     """What `checks_only_keys` has said at the script's start."""
     reached: set[bytes] = field(factory=set, init=False)
-    """Keys of database 0 on which that script may then run any command. The host clears it."""
+    """Keys of database 0 on which the native core may then run any command. The host clears it."""
     out_of_reach: bytes = b""
     """The reply to its last command that raised OutOfReachError."""
     must_stop: MustStop | None = None
@@ -82,8 +82,6 @@ class Calls:
     """Whether it has stopped the script."""
     has_run: bool = False
     """Whether the last script has had a command that the native core did not run."""
-    _simple: dict[bytes, CommandSpec] = field(factory=dict, init=False)
-    """The commands with one key that scripts have run, by their names in upper case."""
 
     def declare(self, keys: list[bytes]) -> None:
         """Begin a script with these keys. It was routed by them, so they are here."""
@@ -106,19 +104,6 @@ class Calls:
         `will_write` is None for a script that may only read."""
         self.has_run = True
         try:
-            spec = self._simple.get(args[0].upper())
-            if (
-                spec is not None
-                and spec.takes(len(args))
-                and (key := args[spec.first]) in self.reached
-                and not (self.database or (will_write is None and spec.write))
-            ):
-                if self.must_stop is not None:
-                    self._check(spec, args)
-                self.runs(spec, args)
-                if spec.write and will_write is not None:
-                    will_write((key,))
-                return ks.call(spec, args, resp)
             spec, args = self._allowed(args, readonly=will_write is None)
             if spec.write and will_write is not None:
                 will_write(spec.keys(args))
@@ -156,16 +141,11 @@ class Calls:
             raise CommandError(refusal)
         if spec.has_one_key and request[1] is args and self.checks_only_keys():
             self.reached.add(args[spec.first])
-            if spec.handler is not None and not (spec.container or spec.data_type):  # that may be refused
-                self._simple[args[0].upper()] = spec
-        self._check(*request)
-        self.runs(spec, args)
-        return request
-
-    def _check(self, spec: CommandSpec, args: list[bytes]) -> None:
-        if self.must_stop is not None and (self.has_stopped or self.must_stop(spec, args)):
+        if self.must_stop is not None and (self.has_stopped or self.must_stop(*request)):
             self.has_stopped = True
             raise ElsewhereError(_WAITS)
+        self.runs(spec, args)
+        return request
 
     def _spec(self, args: list[bytes]) -> CommandSpec:
         try:

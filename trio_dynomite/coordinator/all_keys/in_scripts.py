@@ -99,7 +99,7 @@ def list_keys(
     """Answer one of these commands. The caller has checked the `tagged_key`. Raises CommandError."""
     table = surveyor.table
     partitioner = table.ring.partitioner
-    if not surveyor.store.divides:
+    if not surveyor.store.divides:  # a script cannot wait until whole slots have come
         raise CommandError(_ON_SERVER)
     if (key := tagged_key(partitioner, spec, args)) is not None:
         first = last = partitioner.position(key)

@@ -14,6 +14,7 @@ from attrs import define, field
 from trio_dynomite.cluster.links.packed import encode_effects
 from trio_dynomite.cluster.replication.batch import Batch
 from trio_dynomite.data.effect import FIELDS, FLUSH, Flat, bytes_of
+from trio_dynomite.native.effects import Effects
 from trio_dynomite.protocol.frames import NOT_AGREED
 
 if TYPE_CHECKING:
@@ -41,8 +42,6 @@ class Sender:
     uncommitted: WriteGate
     dirty: list[ReplicaSet] = field(factory=list)
     """Replica sets with effects to send at the end of the turn."""
-    native_effects: Callable[[], Flat] = list
-    """Makes the list for a batch that the native core writes to."""
 
     def __attrs_post_init__(self) -> None:
         self.uncommitted.spread = self._spread
@@ -88,7 +87,7 @@ class Sender:
     def _send_batches(self, replica_set: ReplicaSet) -> None:
         batch, direct = replica_set.batch, replica_set.direct
         if batch.effects:
-            replica_set.batch = Batch([] if replica_set.native is None else self.native_effects())
+            replica_set.batch = Batch([] if replica_set.native is None else Effects())
             replica_set.sent = batch
             if replica_set.native is not None:
                 replica_set.native.sent()
