@@ -56,6 +56,16 @@ def test_timed_out_script_is_rolled_back_and_replicates_nothing(subject: NativeS
     assert len(subject.effects) == effects
 
 
+def test_time_limit_includes_the_encoding_of_the_reply(subject: NativeSubject) -> None:
+    wire = subject.connect()
+    script = "redis.call('SET', KEYS[1], 1) local t = {1} for i = 1, 40 do t = {t, t} end return t"
+
+    assert ask(subject, wire, "EVAL", script, "1", "{k}1").startswith(b"-ERR Script ran for too long")
+    assert (
+        ask(subject, wire, "EVAL", "return {redis.call('EXISTS', KEYS[1])}", "1", "{k}1") == b"*1\r\n:0\r\n"
+    )
+
+
 @pytest.mark.parametrize("end", [FOR_EVER, NO_MEMORY], ids=["time", "memory"])
 def test_aborted_script_restores_large_keys_and_publishes_no_events(subject: NativeSubject, end: str) -> None:
     subject.server.scripts.scripts.machine.memory_max = 4 << 20
