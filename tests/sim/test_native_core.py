@@ -79,7 +79,7 @@ def test_pipeline_runs_in_order_on_every_replica_set(others: str, level: str, ot
 
     for some in (talk, reads, deletes):
         assert asked(cluster, level, *[request for request, _ in some]) == [reply for _, reply in some]
-    assert (in_python(cluster) == before) is others_use_core
+    assert in_python(cluster) == before
 
 
 def test_a_write_that_changes_nothing_runs_once() -> None:

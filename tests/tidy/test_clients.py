@@ -39,8 +39,8 @@ WRITERS = {
     "user": "connection.connection memcached.permission",
     "homes_written": "answers.node homes",
     # Whoever runs a request counts it, without a call.
-    "commands": "memcached.session native node.passthrough.session session",
-    "last_active_s": "memcached.session native node.passthrough.session session",
+    "commands": "memcached.session native session",
+    "last_active_s": "memcached.session native session",
     "last_command": "connection.connection guards memcached.session native node.passthrough.session session",
     # Each mode is set by the part that it belongs to.
     "modes": "answers.client.client answers.connection connection.connection leaving messages.pubsub monitor"
