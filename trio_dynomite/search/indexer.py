@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING
 from attrs import define, field
 
 from trio_dynomite.commands.refusals import quoted
+from trio_dynomite.coordinator.limits.room import Room
 from trio_dynomite.data.databases import name_of
 from trio_dynomite.errors import UnreadableError
 from trio_dynomite.protocol.calls import Indexed, Matches
@@ -48,6 +49,7 @@ class Indexer:
     """Called after a slice that has changed the index."""
     on_unreadable: Callable[[Indexer], None]
     """Called when it must start over because of this node's disk."""
+    room: Room
     index: Index = field(init=False)
     built: float = 0.0
     """The part of the slots that has been read."""
@@ -62,7 +64,7 @@ class Indexer:
     _work: Work | None = None
     _is_ticking: bool = False
     """Whether a call of `_tick` is parked."""
-    _room: int = 0
+    _slice_bytes: int = 0
     """The bytes that this slice may still read."""
     _news: int = 0
     """The keys that were marked since the last slice."""
@@ -74,7 +76,9 @@ class Indexer:
     """Whether a slice of indexing is due in the next turn."""
 
     def __attrs_post_init__(self) -> None:
-        self._jobs = Jobs(self.coordinator, self.document, lambda key: key in self._marked, self._go_on)
+        self._jobs = Jobs(
+            self.coordinator, self.document, lambda key: key in self._marked, self._go_on, self.room
+        )
         self._job_name = f"indexing of '{quoted(self.definition.name)}'"
         self.index = Index(self.definition)
         self._start()
@@ -197,7 +201,7 @@ class Indexer:
         self._stride = min(2 * self._stride, _STRIDE_MAX) if is_outrun else max(self._stride // 2, 1)
         self._news, pause = 0, None
         for _ in range(self._stride):
-            self._room = BYTES_A_SLICE
+            self._slice_bytes = BYTES_A_SLICE
             pause = next(work, Pause.ENDED)
             if pause is not None or self._backlog <= _BACKLOG_MAX:
                 break
@@ -288,12 +292,12 @@ class Indexer:
             some, self._behind = keys[at : at + KEYS_A_READ], len(keys) - at
             yield from self._read_ahead(some)
             for key in some:
-                if self._room <= 0:
+                if self._slice_bytes <= 0:
                     yield None
                 document = self.document(key, self.definition.sources)
                 if document is None:
                     self.index.remove(slot_of(name_of(0, key)), key)
                 else:
                     yield from self.index.put(document)
-                self._room -= size_of(document)
+                self._slice_bytes -= size_of(document)
                 self._behind -= 1

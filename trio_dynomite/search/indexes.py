@@ -18,6 +18,7 @@ from trio_dynomite.commands.patterns import compile_glob
 from trio_dynomite.commands.refusals import quoted
 from trio_dynomite.commands.scripting.shared import INDEX, Shared
 from trio_dynomite.coordinator.limits.eviction import OOM
+from trio_dynomite.coordinator.limits.room import Room
 from trio_dynomite.data.databases import name_of
 from trio_dynomite.data.stamp import unpack
 from trio_dynomite.errors import CommandError
@@ -82,6 +83,7 @@ class Indexes:
     """Those whose build has exceeded this node's memory limit. It tries again when the limit changes."""
     unusable: dict[bytes, Unusable] = field(factory=dict)
     """Those that it has read are `known`, too. Only an upgrade or installation helps: none is retried."""
+    _room: Room = field(init=False)
     _limit: int = 0
     _recovering: list[Indexer] = field(factory=list)
     """Those of the node's start, and those that have met damage. Other replicas have built theirs."""
@@ -90,6 +92,8 @@ class Indexes:
     _parsed: tuple[Definition, list[bytes], Search] | None = None
 
     def __attrs_post_init__(self) -> None:
+        acceptors = self.coordinator.roster.acceptors
+        self._room = Room(lambda: sum([one.under_way for one in acceptors]))
         self.coordinator.walker.surveyor.ask_index = self._serve
         self.coordinator.is_indexing = self.is_recovering
         self.coordinator.eviction.look_at_indexes = self._tick
@@ -160,7 +164,12 @@ class Indexes:
             known = self.known[name]
             try:
                 self.indexers[name] = indexer = Indexer(
-                    coordinator, known.definition, self._mark_turn, self._check_memory, self._recover
+                    coordinator,
+                    known.definition,
+                    self._mark_turn,
+                    self._check_memory,
+                    self._recover,
+                    self._room,
                 )
             except Exception as failure:
                 self._note_unusable(name, known.digest, failure)

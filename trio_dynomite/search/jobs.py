@@ -2,12 +2,14 @@
 
 from collections.abc import Callable, Collection, Generator
 from enum import Enum, auto
+from functools import partial
 from typing import TYPE_CHECKING
 
 from attrs import define, field
 
-from trio_dynomite.commands.repeats import Repeats
+from trio_dynomite.commands.repeats import TOO_LONG, Repeats
 from trio_dynomite.commands.uses import WHOLE
+from trio_dynomite.coordinator.limits.room import Room, bytes_in
 from trio_dynomite.data.databases import name_of
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.calls import Matches, Row
@@ -28,7 +30,7 @@ class Pause(Enum):
 
     SEARCHING = auto()
     DISK = auto()
-    """The disk will call back."""
+    """The disk or the next tick will call back."""
     ENDED = auto()
 
 
@@ -58,10 +60,11 @@ class Jobs:
     """Whether the index lacks a write of this key."""
     wake: Callable[[], None]
     """Asks for a slice, after all running searches have waited for the disk."""
+    room: Room
     waiting: list[Job] = field(factory=list)
     running: dict[Job, Work] = field(factory=dict)
     _is_asleep: bool = False
-    _room: int = 0
+    _slice_bytes: int = 0
     """The bytes that this slice may still read."""
 
     def admit(self, index: Index) -> None:
@@ -87,7 +90,7 @@ class Jobs:
         """Give each running search a slice. Return DISK if some are left, and all these wait for the disk."""
         can_go_on = False
         for job, work in [*self.running.items()]:
-            self._room = BYTES_A_SLICE
+            self._slice_bytes = BYTES_A_SLICE
             try:
                 pause = next(work, Pause.ENDED)
             except Exception as failure:  # the index is unchanged, and can serve the others
@@ -103,38 +106,61 @@ class Jobs:
 
     def _search(self, index: Index, job: Job) -> Work:
         matches = yield from find(index, job.search, job.scope)
+        try:
+            rows = (yield from self._fill_all(index, job, matches.rows)) if job.has_content else matches.rows
+        finally:
+            self.room.end(job, self.coordinator.turn.mono_s)
+        if rows is None:
+            job.is_repeated = True
+            self.waiting.append(job)
+        else:
+            matches.total, matches.rows = matches.total - len(matches.rows) + len(rows), rows
+            job.answer(matches)
+
+    def _fill_all(
+        self, index: Index, job: Job, found: list[Row]
+    ) -> Generator[Pause | None, None, list[Row] | None]:
+        """Return the rows with their fields. None: another document may belong in the place of one."""
         rows, repeats = [], Repeats()
-        for at in range(0, len(matches.rows) if job.has_content else 0, KEYS_A_READ):
-            some = matches.rows[at : at + KEYS_A_READ]
-            yield from self._wait_for_rows(job, some)
+        for at in range(0, len(found), KEYS_A_READ):
+            some = found[at : at + KEYS_A_READ]
+            yield from self._wait_for_rows(some)
+            yield from self._wait_for_room(job)
             for row in some:
-                if self._room <= 0:
+                if self._slice_bytes <= 0:
                     yield None
+                    yield from self._wait_for_room(job)
                 if self._fill(index, job.search, row, repeats):
                     rows.append(row)
-                elif not job.is_repeated:  # another document may belong in its place
-                    job.is_repeated = True
-                    self.waiting.append(job)
-                    return
-        if job.has_content:
-            matches.total, matches.rows = matches.total - len(matches.rows) + len(rows), rows
-        job.answer(matches)
+                elif not job.is_repeated:
+                    return None
+                if self.room.add(job, bytes_in(row.fields)) > self.coordinator.keyspace.reply_max:
+                    raise CommandError(TOO_LONG)
+        return rows
 
-    def _wait_for_rows(self, job: Job, rows: list[Row]) -> Work:
-        """Let the other searches go on until the disk has read some documents."""
+    def _wait_for_room(self, job: Job) -> Work:
+        while not self.room.admits(job, self.coordinator.turn.mono_s):
+            yield from self._wait_for(self.coordinator.parking.call)
+
+    def _wait_for_rows(self, rows: list[Row]) -> Work:
         store = self.coordinator.store
         if store.fetches:
-            names, has_come = [name_of(0, row.key) for row in rows], list[bool]()
+            names = [name_of(0, row.key) for row in rows]
+            yield from self._wait_for(partial(store.when_here, names, uses=[(one, WHOLE) for one in names]))
 
-            def arrived() -> None:
-                has_come.append(True)
-                if self._is_asleep:
-                    self._is_asleep = False
-                    self.wake()
+    def _wait_for(self, ask: Callable[[Callable[[], None]], bool | None]) -> Work:
+        """Let the other searches go on until `ask` calls back, unless it returns True."""
+        has_come = list[bool]()
 
-            if not store.when_here(names, arrived, [(one, WHOLE) for one in names]):
-                while not has_come:
-                    yield Pause.DISK
+        def arrived() -> None:
+            has_come.append(True)
+            if self._is_asleep:
+                self._is_asleep = False
+                self.wake()
+
+        if not ask(arrived):
+            while not has_come:
+                yield Pause.DISK
 
     def _fill(self, index: Index, search: Search, row: Row, repeats: Repeats) -> bool:
         """Give a row its fields. False if its document has changed during the search, and matches no more."""
@@ -149,5 +175,5 @@ class Jobs:
         stored = size_of(document)
         repeated = 0 if returned is None else repeated_bytes(row.fields, stored)
         repeats.spend(repeated)
-        self._room -= stored // 4 + repeated
+        self._slice_bytes -= stored // 4 + repeated
         return True

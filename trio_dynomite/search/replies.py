@@ -8,6 +8,7 @@ from trio_dynomite.commands.json.budget import BYTES_A_STEP
 from trio_dynomite.commands.json.document import Document
 from trio_dynomite.commands.json.paths import counted_path, is_legacy
 from trio_dynomite.commands.sorted_sets.scores import score_reply, text_of
+from trio_dynomite.coordinator.limits.room import bytes_in
 from trio_dynomite.protocol.calls import Row
 from trio_dynomite.protocol.replies import NULL, bulk, bulks, integer
 from trio_dynomite.search.found import Content
@@ -15,7 +16,7 @@ from trio_dynomite.search.query import Search
 from trio_dynomite.search.schema import Definition, Field
 
 _ROOT = b"$"
-_WORD_BYTES, _FREE_ROW_BYTES = 8, 1024
+_FREE_ROW_BYTES = 1024
 
 
 def returned_fields(definition: Definition, search: Search, row: Row, content: Content) -> list[bytes | None]:
@@ -40,8 +41,7 @@ def returned_fields(definition: Definition, search: Search, row: Row, content: C
 
 def repeated_bytes(fields: list[bytes | None], stored: int) -> int:
     """Return what a row repeats, if its document has `stored` bytes. It may have that whole, and in parts."""
-    size = _WORD_BYTES * len(fields) + sum(map(len, filter(None, fields)))
-    return max(size - 2 * stored - _FREE_ROW_BYTES, 0)
+    return max(bytes_in(fields) - 2 * stored - _FREE_ROW_BYTES, 0)
 
 
 def _named(

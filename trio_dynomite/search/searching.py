@@ -6,13 +6,16 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define
 
+from trio_dynomite.commands.repeats import TOO_LONG
 from trio_dynomite.commands.scripting.shared import INDEX
 from trio_dynomite.coordinator.all_keys.walk import Walk, Walks, divided, stretches
 from trio_dynomite.coordinator.requests.request import ReplyTo
 from trio_dynomite.data.stamp import pack
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.calls import AskIndex, DescribeIndex, Indexed, Matches, Row, SearchIndex
+from trio_dynomite.protocol.replies import error
 from trio_dynomite.search.info import info_reply
+from trio_dynomite.search.query import Search
 from trio_dynomite.search.ranking import merged, summed
 from trio_dynomite.search.replies import search_reply
 from trio_dynomite.storage.contract import SLOTS
@@ -22,6 +25,7 @@ if TYPE_CHECKING:
 
 _OFFSET_MAX = 100
 """Up to this offset, replicas send the fields of the rows before the page, too. That saves a round trip."""
+_TOO_LONG = error(TOO_LONG)
 
 
 @define(eq=False)
@@ -52,17 +56,25 @@ class Asking:
     def search(self, args: list[bytes], done: Callable[[bytes], None]) -> None:
         """FT.SEARCH. Raises CommandError."""
         search = self.indexes.parsed(self.indexes.known[self.name].definition, args)
-        has_content, call = search.returned != (), self._call(SearchIndex, args=args)
-        is_far = has_content and search.offset > _OFFSET_MAX
+        has_content = search.returned != () and search.offset <= _OFFSET_MAX
+        self._find(search, self._call(SearchIndex, args=args), done, has_content=has_content)
+
+    def _find(
+        self,
+        search: Search,
+        call: Callable[..., AskIndex],
+        done: Callable[[bytes], None],
+        *,
+        has_content: bool,
+    ) -> None:
+        """Find the page. Unless all rows come with their fields, ask for those of the page afterwards."""
 
         def found(parts: list[Matches]) -> None:
-            nonlocal call
             if (statistics := summed(parts)) is not None:
-                call = partial(call, statistics=statistics)
-                ask()
+                self._find(search, partial(call, statistics=statistics), done, has_content=has_content)
                 return
             total, page = merged(search, parts)
-            if is_far and page:
+            if page and search.returned != () and not has_content:
                 again = partial(call, has_content=True, limit=len(page), only=[row.key for row in page])
                 self._gather(again, partial(filled, total, page), done)
             else:
@@ -72,10 +84,13 @@ class Asking:
             rows = {row.key: row for part in parts for row in part.rows}
             done(search_reply(search, total, [rows[one.key] for one in page if one.key in rows], self.resp))
 
-        def ask() -> None:
-            self._gather(partial(call, has_content=has_content and not is_far), found, done)
+        def failed(failure: bytes) -> None:
+            if has_content and failure == _TOO_LONG:  # the rows of the page alone may fit
+                self._find(search, call, done, has_content=False)
+            else:
+                done(failure)
 
-        ask()
+        self._gather(partial(call, has_content=has_content), found, failed)
 
     def list_keys(
         self, most: int, then: Callable[[list[bytes]], None], fail: Callable[[bytes], None]

@@ -6,6 +6,7 @@ primary. Commands that need every stretch divide them among several walks, which
 """
 
 from collections.abc import Callable, Iterator
+from functools import partial
 from itertools import chain
 from math import inf
 from statistics import median_low
@@ -15,13 +16,15 @@ from attrs import define, evolve, field, frozen
 
 from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.cluster.replication.batch import Waiter, nothing_done, partly_done
+from trio_dynomite.commands.repeats import TOO_LONG
 from trio_dynomite.coordinator.all_keys import survey
 from trio_dynomite.coordinator.forwarding.group import REFUSED, Failure, Group, Unknown, final_reply
+from trio_dynomite.coordinator.limits.room import Room, bytes_in
 from trio_dynomite.coordinator.multi_key.scatter import failure_of
 from trio_dynomite.coordinator.replication.quorum import no_list
 from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
 from trio_dynomite.model import Level
-from trio_dynomite.protocol.calls import Survey
+from trio_dynomite.protocol.calls import Matches, ScanPage, Survey
 from trio_dynomite.protocol.replies import error, is_error
 from trio_dynomite.storage.contract import SLOTS
 
@@ -34,6 +37,8 @@ if TYPE_CHECKING:
 SLOTS_A_SLICE = 256
 KEYS_A_FLUSH = 5000
 _WALKS_A_REPLICA_SET = 4
+_LIGHT_BYTES = 64 << 10
+"""A command that has gathered less never waits for room."""
 
 
 @frozen
@@ -102,6 +107,13 @@ def divided(ring: Iterator[Stretch], read_level: Level = Level.DC_ONE) -> list[l
     return list(parts.values())
 
 
+def _bytes_of(answer: object) -> int:
+    if isinstance(answer, Matches):
+        return sum([bytes_in(row.fields) + len(row.key) for row in answer.rows])
+    keys = answer.keys if isinstance(answer, ScanPage) else answer
+    return bytes_in(keys) if isinstance(keys, list) else 0
+
+
 @define(eq=False)
 class Walker:
     """What the walks of one node work with."""
@@ -111,6 +123,8 @@ class Walker:
     parking: Parking
     drop_indexes: Callable[[Level, Callable[[bytes], None]], None] = field(init=False)
     """Ends a flush of database 0, as in Redis, and calls back with its reply."""
+    room: Room = field(factory=lambda: Room(unsent=lambda: 0), init=False)
+    """The replies that clients have not read have a limit of their own."""
 
     def serve(self, asked: Survey, answer: survey.Answer) -> None:
         """Serve a peer's survey. A list for the primary is passed on, since the peer may not reach it."""
@@ -143,6 +157,8 @@ class Walk:
     """The deadline that the client of a flush has set. No stretch is flushed after it."""
     prefers_others: Callable[[ReplicaSet], bool] = lambda replica_set: False
     """Whether another replica should answer at `DC_ONE`, although this node serves."""
+    command: object = field(factory=object)
+    """Stands for its command in the room."""
     waiter: Waiter | None = None
     stretch: Stretch | None = None
     tried: list[Peer] = field(factory=list)
@@ -248,12 +264,25 @@ class Walk:
             self._end(value)
         elif value is None:
             self._failed(REFUSED)
+        elif (size := self.walker.room.add(self.command, _bytes_of(value))) > self._reply_max:
+            self._end(error(TOO_LONG))
         elif self.fold(value):
             self.has_begun = True
+            self._go_on(size)
+        else:
+            self._end(self.finish())
+
+    @property
+    def _reply_max(self) -> int:
+        return self.walker.surveyor.router.keyspace.reply_max
+
+    def _go_on(self, size: int) -> None:
+        """Ask for the next stretch, when there is room for a command with so many bytes."""
+        if size <= _LIGHT_BYTES or self.walker.room.admits(self.command, self.walker.groups.turn.mono_s):
             self._renew()
             self._next()
         else:
-            self._end(self.finish())
+            self.walker.parking.call(partial(self._go_on, size))
 
     def _failed(self, failure: Failure) -> None:
         reply = final_reply(failure, is_write=self.is_flush)  # a second flush would delete later writes
@@ -279,8 +308,10 @@ class Walk:
     def _end(self, reply: bytes) -> None:
         if self.is_flush and self.has_begun and is_error(reply):
             reply = partly_done(reply)
+        if not isinstance(self.command, Walks):
+            self.walker.room.end(self.command, self.walker.groups.turn.mono_s)
         self.reply, waiter = reply, self.waiter
-        del self.waiter, self.fold, self.finish  # they may point back here, and a cycle would keep the keys
+        del self.waiter, self.fold, self.finish, self.command  # a cycle through them would keep the keys
         if waiter is not None:
             waiter.done(reply)
 
@@ -299,6 +330,7 @@ class Walks:
         """As `Walk.start`."""
         self._left = len(self.walks)
         for walk in self.walks:
+            walk.command = self
             if (reply := walk.start(lambda: self)) is not None:
                 self.done(reply)
         if not self._left:
@@ -313,5 +345,7 @@ class Walks:
             self.waiter.done(self._reply())
 
     def _reply(self) -> bytes:
+        for walk in self.walks[:1]:
+            walk.walker.room.end(self, walk.walker.groups.turn.mono_s)
         replies = [walk.reply or b"" for walk in self.walks]
         return failure_of(replies, any([walk.is_flush for walk in self.walks])) or self.finish()

@@ -725,6 +725,7 @@ class Connection:
             if place.failure or place.specs:
                 failure = place.failure_of_write() or failure
                 may_have_failed |= bool(failure or place.failure)
+            place.reply = b""  # callbacks and deadlines may keep the place for a while
         if failure:
             self._skip_behind(failure)
         data = b"".join(out)
