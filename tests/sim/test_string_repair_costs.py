@@ -197,16 +197,16 @@ def test_a_node_that_needs_the_whole_string_gets_it_once(
     assert len(values_in(writer.cluster)) == 1
 
 
-UNDONE = ["SETBIT k 7 1", f"APPEND k {'x' * 9000}", "SETRANGE k 320000 y", "SETRANGE k 4090 across"]
+UNDONE = ["SETBIT k 7 1", f"APPEND k {'x' * 9000}", "SETRANGE k 1320000 y", "SETRANGE k 4090 across"]
 
 
 @pytest.mark.sampled("rocksdb")
-@pytest.mark.parametrize("later", ["SET {k}other 1", "APPEND k z", "SETRANGE k 330000 z"])
+@pytest.mark.parametrize("later", ["SET {k}other 1", "APPEND k z", "SETRANGE k 1330000 z"])
 @pytest.mark.parametrize("is_killed", [False, True], ids=["cut off", "killed"])
 @pytest.mark.parametrize("storage", ["rocksdb", "disk"])
 def test_a_rollback_leaves_nothing_of_its_changes(storage: str, is_killed: bool, later: str) -> None:
     cluster = SimCluster.started(storage=storage, uses_core=storage == "rocksdb", seed=7)
-    cluster.ask("a1", ["SET", "k", "@" * 300_000])
+    cluster.ask("a1", ["SET", "k", "@" * 1_300_000])  # in memory, up to 1 MB is changed in place
     cluster.wait(0.5)
     before = cluster.bytes_sent
     cluster.isolate("a1")
@@ -228,6 +228,6 @@ def test_a_rollback_leaves_nothing_of_its_changes(storage: str, is_killed: bool,
     cluster.stop()
     cluster.start()
     cluster.wait_settled()
-    assert cluster.ask("a1", "SETRANGE k 340000 .", "TTL k") == -1
+    assert cluster.ask("a1", "SETRANGE k 1340000 .", "TTL k") == -1
     cluster.wait(0.1)
-    assert values_in(cluster) == {expected.ljust(340_000, b"\0") + b"."}
+    assert values_in(cluster) == {expected.ljust(1_340_000, b"\0") + b"."}
