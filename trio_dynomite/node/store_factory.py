@@ -110,7 +110,7 @@ def store_maker(settings: Settings, name: str) -> Callable[[Partitioner], Store]
             store.start = store.start.remembering(in_file)
             if not uses_files(settings):
                 remember_members(path, store, log_event)
-            elif engine not in kinds.SERVED:
+            elif settings.storage.engine not in kinds.SERVED:
                 never_syncs = engine == kinds.ROCKSDB and settings.rocksdb.durability == "none"
                 write_counter = store.write_counter or has_data(path, engine)
                 store.start = store.start.on_disk(write_counter, counts_unsynced=never_syncs)
