@@ -135,13 +135,6 @@ local function call()
   return callee(callee_keys, callee_arguments)
 end
 
-local returned, client_resp
-
--- A table can contain another one many times, so encoding it may take far longer than making it.
-local function encode_returned()
-  return encode(returned, box.resp, client_resp)
-end
-
 -- Runs the script or function `name`, and returns the reply for a client with RESP version `client`.
 local function run(name, client, seconds, keys, arguments)
   box.resp = 2
@@ -152,9 +145,7 @@ local function run(name, client, seconds, keys, arguments)
   local ok, value = watched(call, error_handler, seconds, box.TOO_SLOW)
   callee_keys, callee_arguments = nil, nil
   if ok then
-    returned, client_resp = value, client
-    ok, value = watched(encode_returned, as_it_is, seconds, box.TOO_SLOW)
-    returned = nil
+    ok, value = pcall(encode, value, box.resp, client, seconds)
   end
   if ok then
     return value

@@ -7,11 +7,12 @@ local box = ...
 local byte, find, format, gsub, match, sub =
   string.byte, string.find, string.format, string.gsub, string.match, string.sub
 local concat = table.concat
-local getmetatable, next, rawget, tonumber, type = getmetatable, next, rawget, tonumber, type
+local error, getmetatable, next, rawget, tonumber, type = error, getmetatable, next, rawget, tonumber, type
 local double_text = box.number.text
 
 local STACK_LIMIT = '-ERR reached lua stack limit\r\n'
 local STACK_MAX = 7995  -- slots of Lua's stack that Redis's converter has
+local CHECK_EVERY = 4096  -- pieces of a reply
 
 ---- RESP -> Lua: readers(raw, line, next position) -> value, next position
 
@@ -105,10 +106,16 @@ end
 local script_resp, client_resp = 2, 2
 local null = '$-1\r\n'
 local out, size = {}, 0  -- the pieces of the reply
+local time_max           -- seconds that the run may take
 
+-- A table can contain another one many times, so encoding it may take far longer than making it.
 local function put(piece)
   size = size + 1
   out[size] = piece
+  if size % CHECK_EVERY == 0 and box.is_late(time_max) then
+    box.was_stopped = true
+    error({err = box.TOO_SLOW}, 0)
+  end
 end
 
 -- Cuts a text at the first zero byte, as C does, and joins its lines.
@@ -256,14 +263,14 @@ end
 box.when_failed(function() out = nil end)
 
 -- Encodes the result of a script that has selected RESP `resp`, for a client with version `client`.
-local function encode(value, resp, client)
+local function encode(value, resp, client, seconds)
   local kind = type(value)
   if kind == 'string' then
     return bulk(value)
   elseif kind == 'number' then
     return format(':%d\r\n', value)
   end
-  script_resp, client_resp = resp, client
+  script_resp, client_resp, time_max = resp, client, seconds
   null = client == 3 and '_\r\n' or '$-1\r\n'
   out, size = {}, 0
   write(value, 0)
