@@ -13,12 +13,6 @@ ONE_RACK = {"cluster.primaries": "one rack"}
 KEYS = [f"k{number}" for number in range(12)]
 
 
-@pytest.fixture(autouse=True)
-def native_core() -> None:
-    if (core := SimCluster.started("a1").info("a1", "server")["trio_dynomite_core"]) != "native":
-        pytest.skip(core)
-
-
 def asked(cluster: SimCluster, level: str, *commands: str) -> list[Any]:
     """The replies of a1 to one pipeline, with errors by their first word, when replication has ended."""
     replies = cluster.connect("a1", level).pipeline(*commands)
@@ -79,7 +73,9 @@ def test_pipeline_runs_in_order_on_every_replica_set(others: str, level: str, ot
 
     for some in (talk, reads, deletes):
         assert asked(cluster, level, *[request for request, _ in some]) == [reply for _, reply in some]
-    assert in_python(cluster) == before
+    # Only the core of another primary compares a group of quorum reads. Otherwise they go one by one.
+    are_sent_singly = level == QUORUM and "a2" in others and not others_use_core
+    assert (in_python(cluster) > before) is are_sent_singly
 
 
 def test_a_write_that_changes_nothing_runs_once() -> None:
