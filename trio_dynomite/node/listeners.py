@@ -59,7 +59,8 @@ class Listeners:
 
     def __attrs_post_init__(self) -> None:
         each_max = self.server.settings.limits.client_output
-        self.unread = Unread(each_max, unread_max(each_max), self._limit_output, self._count_cut_off)
+        all_max = partial(unread_max, self.server.coordinator.keyspace, each_max)
+        self.unread = Unread(each_max, all_max, self._limit_output, self._count_cut_off)
 
     def _limit_output(self, most: int) -> None:
         self.server.connections.output_max = most

@@ -38,7 +38,7 @@ from trio_dynomite.network.supervisor import Supervisors
 from trio_dynomite.node import allocator, collector
 from trio_dynomite.node.events import log_event
 from trio_dynomite.node.listeners import Listeners
-from trio_dynomite.node.memory_limits import reply_max
+from trio_dynomite.node.memory_limits import follow_free_memory
 from trio_dynomite.node.raw import RawNode, assemble
 from trio_dynomite.node.services import Services, unless_set
 from trio_dynomite.node.sockets import make_hub
@@ -173,7 +173,7 @@ class ProxyProcess:
         place, traffic = raw.coordinator.node.place, server.statistics.peer_traffic
         self.caller = Caller.of(self.hub, server.settings, place, self.finder.certificates, traffic)
         server.cpu_s = time.process_time
-        raw.coordinator.keyspace.reply_max = reply_max()
+        follow_free_memory(raw)
         if isinstance(certificates := self.finder.certificates, InFiles):
             server.certificate_days = certificates.days_left
             server.troubles.reasons["certificates_unused"] = lambda: certificates.failure

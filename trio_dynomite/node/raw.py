@@ -67,6 +67,8 @@ class RawNode:
     sentinel_port: SentinelPort = field(init=False)
     ticker: Ticker = field(init=False)
     """Its driver sets `set_alarm`, and calls `begin`."""
+    fit_limits: Callable[[], None] | None = field(default=None, init=False)
+    """Only a real process has limits that follow its memory (`memory_limits.py`)."""
     side_jobs: SideJobs = field(init=False)
     keeper: HintKeeper | None = None
     """Of the hints on a disk."""
@@ -168,6 +170,8 @@ class RawNode:
         return is_whole and not store.health.has_unstored
 
     def _tick(self) -> None:
+        if self.fit_limits is not None:
+            self.fit_limits()
         self.server.tick()
         self.coordinator.turn.aside("gossip", self.gossip.tick)
 

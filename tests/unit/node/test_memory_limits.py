@@ -1,5 +1,8 @@
 """A process with little memory lets commands make less."""
 
+import subprocess
+import sys
+
 import pytest
 
 from trio_dynomite.commands.json import writes
@@ -15,25 +18,49 @@ MB, GB = 1 << 20, 1 << 30
 
 
 @pytest.mark.parametrize(
-    ("nodes", "cap", "string_max", "growth", "reply_max"),
+    ("nodes", "cap", "string_max"),
     [
-        ("a1", 1 << 62, 512 * MB, 2 * GB, 2 * GB),
-        ("a1", 4 * GB, 512 * MB, 512 * MB, 256 * MB),
-        ("a1", 2 * GB, 256 * MB, 256 * MB, 128 * MB),
-        ("a1", 256 * MB, 100 * MB, 256 * MB, 100 * MB),
-        ("a1 b1 c1", 256 * MB, 100 * MB, 256 * MB, 100 * MB),
+        ("a1", 1 << 62, 512 * MB),
+        ("a1", 4 * GB, 512 * MB),
+        ("a1", 2 * GB, 256 * MB),
+        ("a1", 256 * MB, 100 * MB),
+        ("a1 b1 c1", 256 * MB, 100 * MB),
     ],
 )
-def test_limits_follow_the_memory_of_the_process(
-    monkeypatch: pytest.MonkeyPatch, nodes: str, cap: int, string_max: int, growth: int, reply_max: int
-) -> None:
+def test_strings_follow_the_cap_of_the_process(monkeypatch, nodes: str, cap: int, string_max: int) -> None:
     monkeypatch.setattr(memory_limits, "cap_bytes", lambda: cap)
-    monkeypatch.setattr(memory_limits, "machine_bytes", lambda: 16 * GB)
     node = SimCluster.started(nodes)._node("a1").raw
     memory_limits.fit_to_memory(node, "a1")
     assert node.coordinator.keyspace.string_max == string_max
-    assert node.server.scripts.growth.most == node.coordinator.keyspace.copied_max == growth
-    assert node.coordinator.keyspace.reply_max == reply_max
+
+
+def test_share_of_a_request_follows_the_free_memory(monkeypatch) -> None:
+    cluster, free = SimCluster.started("a1"), [16 * GB]
+    monkeypatch.setattr(memory_limits, "free_bytes", lambda: free[0])
+    node, keys = cluster._node("a1").raw, [f"k{number}" for number in range(20)]
+    memory_limits.fit_to_memory(node, "a1")
+    cluster.ask_each("a1", [["SET", key, "x" * MB] for key in keys])
+
+    for left, share in ((2 * GB, 256 * MB), (144 * MB, 18 * MB), (-MB, 16 * MB), (GB, 128 * MB)):
+        free[0] = left
+        cluster.wait(2)
+        keyspace = node.coordinator.keyspace
+        assert keyspace.reply_max == keyspace.copied_max == node.server.scripts.growth.most() == share
+        assert (cluster.ask("a1", ["MGET", *keys]) == TOO_LONG) == (share < 20 * MB)
+
+
+@pytest.mark.parametrize("kind", ["RLIMIT_AS", "RLIMIT_DATA"])
+def test_memory_that_is_only_reserved_is_not_free_under_ulimit(kind: str) -> None:
+    program = f"""
+import mmap, resource
+from trio_dynomite.server.statistics.memory import free_bytes
+resource.setrlimit(resource.{kind}, (1 << 30, 1 << 30))
+before, reserved = free_bytes(), mmap.mmap(-1, 300 << 20, mmap.MAP_PRIVATE)
+print(before >> 20, free_bytes() >> 20)
+"""
+    before, after = map(int, subprocess.check_output([sys.executable, "-c", program]).split())
+    assert before < 1024
+    assert 299 <= before - after <= 303
 
 
 @pytest.mark.parametrize("uses_core", [True, False])

@@ -76,7 +76,7 @@ def _no_call(args: list[bytes], resp: int) -> bytes:
 class Growth:
     """How much a process may grow during one script, beside the memory of Lua."""
 
-    most: int
+    most: Callable[[], int]
     read: Callable[[], int]
     """Returns the bytes of the process."""
 
@@ -337,7 +337,7 @@ class Machine:
         size = growth.read() - self.memory_used
         if self._first_bytes is None:
             self._first_bytes = size
-        return size - self._first_bytes > growth.most
+        return size - self._first_bytes > growth.most()
 
     def _reply(self, args: list[bytes]) -> bytes:
         """Run a command."""

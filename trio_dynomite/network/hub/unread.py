@@ -34,7 +34,7 @@ class Unread:
 
     each_max: int
     """`limits.client_output`."""
-    all_max: int
+    all_max: Callable[[], int]
     """For all but the largest, since one reply may have any size."""
     on_limit: Callable[[int], None]
     """Called when `limit` changes."""
@@ -56,7 +56,8 @@ class Unread:
         else:
             self._sizes.pop(output, None)
         self._set_limit()
-        while size and self._total > self.all_max and self._total - max(self._sizes.values()) > self.all_max:
+        all_max = self.all_max()
+        while size and self._total > all_max and self._total - max(self._sizes.values()) > all_max:
             oldest = next(iter(self._sizes))
             self._total -= self._sizes.pop(oldest)
             self.on_abort()

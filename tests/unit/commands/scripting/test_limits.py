@@ -294,7 +294,8 @@ def test_the_arguments_of_a_command_count_as_often_as_they_are_passed(make_node:
 
 def test_a_script_that_grows_the_process_is_undone(make_node: Callable[..., Node], clock: Clock) -> None:
     clock.step_s = 0.03
-    node = make_node(growth=Growth(100 << 20, lambda: len(node.ks.list_at(b"k")) << 20), time_max_s=1000)
+    growth = Growth(lambda: 100 << 20, lambda: len(node.ks.list_at(b"k")) << 20)
+    node = make_node(growth=growth, time_max_s=1000)
     script = "for i = 1, ARGV[1] do redis.call('rpush', 'k', 'v') for _ = 1, 1000 do end end return 1"
     assert node.eval(script, "1000") == b"-ERR Error running script, not enough memory\r\n"
     assert node.ks.kind(b"k") is None

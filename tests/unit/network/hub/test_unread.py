@@ -23,7 +23,7 @@ def lines() -> Iterator[list[Line]]:
 def share(lines: list[Line], all_max: int) -> list[int | str]:
     """Let the lines count together. The list gets what the node is told."""
     told: list[int | str] = []
-    unread = Unread(EACH, all_max, told.append, lambda: told.append("aborted"))
+    unread = Unread(EACH, lambda: all_max, told.append, lambda: told.append("aborted"))
     for line in lines:
         line.channel.unread, line.channel.spool_max = unread, MB
     return told
