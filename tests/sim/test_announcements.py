@@ -45,10 +45,7 @@ def cluster(request: pytest.FixtureRequest) -> SimCluster:
 
 @pytest.fixture
 def native_cluster() -> SimCluster:
-    made = SimCluster.started()
-    if made.info(HERE)["trio_dynomite_core"] != "native":
-        pytest.skip("there is no native core here")
-    return made
+    return SimCluster.started()
 
 
 def send(client: SimClient, text: str, job: str, queue: str = "news") -> list[Any]:

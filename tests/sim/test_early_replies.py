@@ -12,8 +12,6 @@ ROUND_TRIP_S = 0.04
 def far_racks(nodes="a1 b1 c1", **options):
     """Return a cluster, a key of a1, and a client of b1."""
     cluster = SimCluster.started(nodes, **options)
-    if (core := cluster.info("a1", "server")["trio_dynomite_core"]) != "native":
-        pytest.skip(f"no native core: {core}")
     cluster.delay("a1", nodes.removeprefix("a1 "), ROUND_TRIP_S / 2)
     cluster.wait(0.5)
     return cluster, cluster.key_of("a1"), cluster.connect("b1")

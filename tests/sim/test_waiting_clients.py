@@ -31,8 +31,6 @@ def test_a_write_behind_an_unacknowledged_one_times_out_too(frozen: SimCluster) 
 @pytest.mark.parametrize("level", ["DC_ONE", "DC_QUORUM"])
 def test_the_core_makes_only_a_megabyte_of_replies_behind_a_waiting_request(level: str) -> None:
     cluster = SimCluster.started()
-    if cluster.info("a1")["trio_dynomite_core"] != "native":
-        pytest.skip("there is no native core here")
     near, far, value = cluster.key_of("a1"), cluster.key_of("b1"), "v" * 300_000
     cluster.ask("a1", f"SET {near} {value}", "CONFIG RESETSTAT")
     cluster.delay("b1", "a1", 0.05, is_one_way=True)
