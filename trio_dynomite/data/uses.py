@@ -139,6 +139,21 @@ def plain(use: Use) -> Use:
     return use.use if type(use) is AtOnce else use
 
 
+def elements_used(use: Use, size: int) -> int:
+    """Estimate how many elements of a collection of this size a use takes."""
+    match use := plain(use):
+        case list():
+            return len(use)
+        case Span():
+            return len(use.within(size))
+        case Pop() | Places() | Scores() | Ids() | Undelivered() | Draws() | Search():
+            return min(use.number, size)
+        case Every():
+            return size
+        case _:
+            return 1
+
+
 def uses_of_effects(effects: Flat) -> Iterator[tuple[bytes, Use]]:
     """Iterate over what merging these effects reads."""
     replaced = None

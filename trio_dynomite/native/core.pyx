@@ -40,6 +40,8 @@ from trio_dynomite.native.tallies cimport Tallies
 from trio_dynomite.commands.long_replies import LongReply
 from trio_dynomite.commands.spec import MESSAGE
 from trio_dynomite.data.containers import is_on_disk
+from trio_dynomite.data.record import COUNTS, has_body
+from trio_dynomite.data.sizes import weight_of_any
 from trio_dynomite.errors import TooLargeError
 
 cdef enum:  # beside `clients.Wait`
@@ -941,6 +943,19 @@ cdef class Core:
             if self.placer.place(None, &request) is not None and _may_fetch(self, &request, read_level):
                 self._missing(&request, missing)
         return missing
+
+    def held(self, bytes key not None) -> tuple[int, int] | None:
+        """Return about the bytes of a key's value, and the number of its elements, which is at least 1. Return None
+        if only storage knows them."""
+        cdef Place place
+        self.placer.ring.locate(key, len(key), &place)
+        cdef Entry* entry = self.keyspace.table.held(place.slot, key, len(key))
+        if entry == NULL:
+            return (0, 1) if self.keyspace.table.source is None and self.runner.cache is None else None
+        if not entry.form & IS_OBJECT:
+            return entry.value_size, 1
+        record = self.keyspace.table.record(entry)
+        return weight_of_any(key, record), max(len(record[COUNTS]), 1) if has_body(record) else 1
 
     def place(self, PackedList requests not None) -> tuple[object, bool]:
         """Return the replica set of a peer's first request, and whether it writes; None if Python must take it."""

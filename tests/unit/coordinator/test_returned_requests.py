@@ -2,6 +2,8 @@
 
 from collections.abc import Iterator
 from contextlib import contextmanager
+from types import SimpleNamespace
+from zlib import crc32
 
 import pytest
 
@@ -13,6 +15,7 @@ from trio_dynomite.coordinator.locks.txn_coordinator import TxnCoordinator
 from trio_dynomite.coordinator.requests import postponed
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.storage.rocksdb.records import Book
+from trio_dynomite.testing import slow_disk
 from trio_dynomite.testing.sim_client import SimClient
 from trio_dynomite.testing.sim_cluster import SimCluster
 from trio_dynomite.testing.storms.forms import SHORT
@@ -179,7 +182,7 @@ def test_a_postponed_push_is_skipped_behind_a_failed_write(leaves, push, uses_co
 @pytest.mark.usefixtures("few_slots")
 def test_postponed_writes_all_end_after_a_new_ring_has_merged_their_lanes(monkeypatch) -> None:
     monkeypatch.setattr(postponed, "HELD_BYTES", MB // 2)
-    monkeypatch.setattr(serving, "_CROWDED_BYTES", MB // 8)
+    monkeypatch.setattr(serving, "_PEER_BYTES", MB // 8)
     cluster, value = SimCluster.started(SHARDED), "v" * (MB // 16)
     cluster.start_proxies("p1")
     keys = [cluster.key_of(name, name) for name in SHARDED.split()]
@@ -269,7 +272,13 @@ def test_long_values_are_loaded_from_the_disk_a_few_at_a_time(
     ],
 )
 def test_every_promise_is_kept_while_all_nodes_return_what_they_may(kind, monkeypatch) -> None:
-    monkeypatch.setattr(serving, "_CROWDED_BYTES", -1)
+    take, in_the_way = serving.Serving._take, SimpleNamespace(has_reads_like=lambda group: True)
+
+    def crowded(self, acceptor, group, earlier):
+        return take(self, acceptor, group, in_the_way if serving._may_return(acceptor, group) else earlier)
+
+    monkeypatch.setattr(serving.Serving, "_take", crowded)
+    monkeypatch.setattr(serving.Served, "is_crowded", True)
 
     check_all(kind, range(FIRST, FIRST + KIND_SEEDS), SHORT)
 
@@ -281,6 +290,97 @@ def test_every_promise_is_kept_while_groups_wait_for_each_other(kind, monkeypatc
     monkeypatch.setattr(serving, "_PEER_BYTES", 0)
 
     check_all(kind, range(FIRST, FIRST + KIND_SEEDS), SHORT)
+
+
+@pytest.mark.parametrize(
+    "kind", ["proxied", *[pytest.param(one, marks=pytest.mark.thorough) for one in ("moving", "pipelined")]]
+)
+def test_every_promise_is_kept_while_groups_overtake_each_other(kind, monkeypatch) -> None:
+    monkeypatch.setattr(serving.Serving, "_has_room", lambda self, acceptor: not acceptor.under_way)
+    monkeypatch.setattr(serving, "is_light", lambda requests, *_: crc32(b"".join(requests[0])) % 2)
+
+    check_all(kind, range(FIRST, FIRST + KIND_SEEDS), SHORT)
+
+
+def behind_greedy_clients(monkeypatch) -> tuple[SimCluster, list[list]]:
+    """A cluster in which the reads of a proxy's other clients wait at the primary."""
+    cluster = SimCluster.started(settings={"cluster.primaries": "one rack"})
+    cluster.start_proxies("p1")
+    cluster.ask("p1", ["SET", "long", "x" * MB], ["RPUSH", "q", *["y" * 1000] * 500], "SET {long}small 1")
+    monkeypatch.setattr(serving.Serving, "_has_room", lambda self, acceptor: False)
+    greedy = [cluster.connect("p1").send(*["GET long"] * 100) for _ in range(5)]
+    cluster.wait(0.1)
+    return cluster, greedy
+
+
+def test_the_size_of_a_value_is_estimated_without_the_disk(monkeypatch) -> None:
+    monkeypatch.setattr(slow_disk, "_CACHES", (MB,))
+    cluster = SimCluster.started("a1", storage="rocksdb")
+    cluster.ask("a1", ["SET", "s", "x" * 1000], ["RPUSH", "q", *["y" * 200] * 3])
+    cluster.stop()
+    cluster.start()
+    cluster.wait_settled()
+    held = cluster._node("a1").raw.native.core.held
+    assert [held(b"s"), held(b"q"), held(b"none")] == [None] * 3
+
+    for key, size in (("s", (1000, 1)), ("none", (0, 1)), ("q", (pytest.approx(1500, rel=0.5), 3))):
+        cluster.ask("a1", f"EXISTS {key}")
+        assert held(key.encode()) == size
+
+
+def test_requests_on_small_values_overtake_those_on_large_ones(monkeypatch) -> None:
+    cluster, greedy = behind_greedy_clients(monkeypatch)
+    script = ["EVAL", "return redis.call('LLEN', KEYS[1])", 1, "q"]
+    light = ["INCR n", "GET n", "GET none", "LINDEX q 9", script, "MULTI", "LPOP q", "INCR {q}n", "EXEC"]
+
+    replies = cluster.connect("p1").send(*light)
+    heavy = [cluster.connect("p1").send(one) for one in ("LRANGE q 0 -1", "LPOP q 400", "GETEX long")]
+    cluster.wait(0.2)
+
+    assert replies == [1, "1", None, "y" * 1000, 500, "OK", "QUEUED", "QUEUED", ["y" * 1000, 1]]
+    assert not any(greedy + heavy)
+    monkeypatch.undo()
+    cluster.wait(2)
+    assert greedy == [["x" * MB] * 100] * 5
+    assert all(heavy)
+
+
+def test_no_read_overtakes_an_earlier_one_of_its_hash_tag(monkeypatch) -> None:
+    cluster, _ = behind_greedy_clients(monkeypatch)
+
+    replies = cluster.connect("p1").send("SELECT 0", "GET long", "GET {long}small")
+    cluster.wait(0.1)
+    assert cluster.connect("p1").pipeline("INCR {long}small") == [2]
+    monkeypatch.undo()
+    cluster.wait(2)
+
+    assert replies == ["OK", "x" * MB, "2"]
+
+
+def test_few_reads_of_a_greedy_pipeline_are_sent_in_vain(monkeypatch) -> None:
+    cluster = SimCluster.started()
+    cluster.start_proxies("p1")
+    cluster.ask("p1", ["SET", "long", "x" * MB])
+    counters = cluster._node("p1").raw.coordinator.counters
+    client, before = cluster.connect("p1"), counters.forwarded
+
+    replies = client.send("SELECT 0", *["GET long"] * 200)
+    cluster.wait(2)
+
+    assert len(replies) == 201
+    assert counters.forwarded - before < 4 * 200
+
+
+def test_deep_pipelines_leave_room_for_the_requests_of_others() -> None:
+    cluster = SimCluster.started(settings={"limits.requests_in_flight": 1000})
+    cluster.start_proxies("p1")
+    cluster.delay("p1", "a1 b1 c1", 0.1)
+
+    deep = cluster.connect("p1").send(*["GET k"] * 1500)
+    cluster.wait(0.01)
+
+    assert cluster.connect("p1").pipeline("INCR n") == [1]
+    assert deep == [None] * 1500
 
 
 @pytest.fixture

@@ -76,6 +76,8 @@ class Acceptor:
     """Bytes that the requests of this turn's answers have made."""
     unanswered: int = field(default=0, init=False)
     """Bytes that requests have made which still wait for other replicas."""
+    overtaken: int = field(default=0, init=False)
+    """Bytes that light requests have made since there was last room for all (`forwarding/serving.py`)."""
 
     def write(self, message: Message) -> None:
         """Send a message, unless the connection has ended."""

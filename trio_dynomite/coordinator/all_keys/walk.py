@@ -19,7 +19,7 @@ from trio_dynomite.cluster.replication.batch import Waiter, nothing_done, partly
 from trio_dynomite.commands.repeats import TOO_LONG
 from trio_dynomite.coordinator.all_keys import survey
 from trio_dynomite.coordinator.forwarding.group import REFUSED, Failure, Group, Unknown, final_reply
-from trio_dynomite.coordinator.limits.room import Room, bytes_in
+from trio_dynomite.coordinator.limits.room import LIGHT_BYTES, Room, bytes_in
 from trio_dynomite.coordinator.multi_key.scatter import failure_of
 from trio_dynomite.coordinator.replication.quorum import no_list
 from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet
@@ -37,8 +37,6 @@ if TYPE_CHECKING:
 SLOTS_A_SLICE = 256
 KEYS_A_FLUSH = 5000
 _WALKS_A_REPLICA_SET = 4
-_LIGHT_BYTES = 64 << 10
-"""A command that has gathered less never waits for room."""
 
 
 @frozen
@@ -278,7 +276,7 @@ class Walk:
 
     def _go_on(self, size: int) -> None:
         """Ask for the next stretch, when there is room for a command with so many bytes."""
-        if size <= _LIGHT_BYTES or self.walker.room.admits(self.command, self.walker.groups.turn.mono_s):
+        if size <= LIGHT_BYTES or self.walker.room.admits(self.command, self.walker.groups.turn.mono_s):
             self._renew()
             self._next()
         else:

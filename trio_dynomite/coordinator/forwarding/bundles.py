@@ -27,6 +27,7 @@ from trio_dynomite.coordinator.forwarding.parts import Replies, Whole, spec_of
 from trio_dynomite.coordinator.requests.internal_commands import PROBE
 from trio_dynomite.coordinator.requests.request import Request
 from trio_dynomite.coordinator.requests.request_id import RequestId
+from trio_dynomite.errors import TooLargeError
 from trio_dynomite.model import Level
 
 if TYPE_CHECKING:
@@ -99,7 +100,7 @@ class Bundles:
         ):
             failed(REFUSED)  # it has just gone, takes single reads only, or is this node
             return 0.0
-        group = Group(groups, replica_set, peer, replied, failed, requests.size, len(requests))
+        group = Group(groups, replica_set, peer, replied, failed, requests.size)
         until_ms = bundle.until_ms if writes else inf
         place = NO_LANE if writes or len(requests) == 1 else AHEAD
         return groups.send_many(group, bundle.options, requests, until_ms, place, writes=writes)
@@ -162,17 +163,11 @@ class Bundles:
             self.confirm(replica_set, options, keys, ran, request_id)
 
     def serve_reads(
-        self,
-        replica_set: ReplicaSet,
-        options: RequestOptions,
-        requests: PackedList,
-        group: Whole,
-        *,
-        may_return: bool,
+        self, replica_set: ReplicaSet, options: RequestOptions, requests: PackedList, group: Whole
     ) -> bool:
         """Answer a peer's group of reads. False: they must come one by one.
 
-        `may_return`: they are returned if that is because of their size."""
+        Raises TooLargeError if their replies are the reason."""
         assert replica_set.native is not None
         level = options[0]
         is_leased = level is _QUORUM and self.quorums.leased.may_answer(replica_set)
@@ -188,9 +183,8 @@ class Bundles:
             if len(replies) == len(requests):
                 group.have(0, replies)
                 return True
-        if may_return and is_too_large:
-            group.have(0, [])
-            return True
+        if is_too_large:
+            raise TooLargeError
         return False
 
 

@@ -70,7 +70,7 @@ class Compared(Struct, eq=False):
         if replica_set.batch.effects:
             replica_set.batch.is_urgent = True  # else what was just written would seem to differ
         self.size = requests.size + self.replies.size
-        forwarder.load.begin(self.size, len(requests))
+        forwarder.load.begin(self.size)
         forwarder.deadlines.watch(self, forwarder.turn.mono_s)
         for peer in replica_set.compared_again(self.options[0]):
             if peer.link is not None:
@@ -104,7 +104,7 @@ class Compared(Struct, eq=False):
             self.group.have(0, [replies] * len(self.requests) if isinstance(replies, bytes) else replies)
 
     def _end(self) -> None:
-        self.forwarder.load.end(self.size, len(self.requests))
+        self.forwarder.load.end(self.size)
         self.forwarder.deadlines.forget(self)
 
     def repeat_all(self) -> None:

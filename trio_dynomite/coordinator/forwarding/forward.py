@@ -292,6 +292,7 @@ class Forward(Request):
         elif isinstance(outcome, Failure):
             self._failed(outcome)
         else:
+            postponed.note_answered()
             self._replied(outcome)
         postponed.came_back()
 

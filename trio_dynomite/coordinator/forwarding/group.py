@@ -101,8 +101,7 @@ class Group(Struct, eq=False):
     on_replies: Callable[[Any], None]
     on_failure: Callable[[Failure], None]
     size: int = 0
-    count: int = 0
-    """With `size`, its share of the load; 0 if its request is counted already."""
+    """Its share of the load; 0 if its request is counted already."""
     is_over: bool = False
     writes: bool = True
     asked: int = 0
@@ -189,8 +188,8 @@ class Group(Struct, eq=False):
         sender, tell = self.sender, self.on_failure if isinstance(outcome, Failure) else self.on_replies
         self.is_over = True
         sender.deadlines.forget(self)
-        if self.count:
-            sender.load.end(self.size, self.count)
+        if self.size:
+            sender.load.end(self.size)
             sender.answerable.pop(self.request_id, None)
         tell(outcome)
 
@@ -259,7 +258,7 @@ class GroupSender:
         assert link is not None
         if not group.replica_set.is_replica:  # neighbours do not sleep
             group.replica_set.use()
-        self.load.begin(group.size, group.count)
+        self.load.begin(group.size)
         self.counters.forwarded += len(requests)
         until_s = deadlines.watch(
             group, now_s, deadlines.within(until_ms, self.turn) if until_ms < inf else 0

@@ -1,11 +1,11 @@
 """Serve the requests that peers forward to this node.
 
 A short request can make many megabytes. So no group runs while earlier ones have too many under way. If its
-sender can postpone it, it is returned (`requests/postponed.py`). Otherwise it waits here, with all that
-follow on its connection, until there is room or its deadline has passed.
+sender can postpone it, it is returned (`requests/postponed.py`). Otherwise it waits here until there is room
+or its deadline has passed. Light groups have a room of their own, so a greedy client slows only those like it
+(`waiting_groups.py`).
 """
 
-from collections import deque
 from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Any
@@ -27,11 +27,14 @@ from trio_dynomite.coordinator.forwarding.parts import (
     spec_of,
     undone,
 )
+from trio_dynomite.coordinator.forwarding.waiting_groups import WaitingGroups, is_light
+from trio_dynomite.coordinator.limits.room import LIGHT_BYTES
 from trio_dynomite.coordinator.requests.internal_commands import INTERNAL, uses_of
 from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.coordinator.requests.request import NOBODY, Request
 from trio_dynomite.coordinator.requests.request_id import RECORDS_BYTES, RequestId
 from trio_dynomite.coordinator.routing.levels import UNREACHABLE
+from trio_dynomite.errors import TooLargeError
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.protocol.replies import error
@@ -56,12 +59,12 @@ _JUST_MS = 250
 """A request that is later than this was already reported as late by its sender, or our clock has leapt."""
 _OVERTAKEN_S = 0.1
 """How long after a peer has reported its ring requests may arrive that it routed by the one before."""
-_CROWDED_BYTES = RECORDS_BYTES // 4
-"""With more replies, effects and loaded records under way for a peer, its requests are returned. Each is
-copied several times, and replicas must keep the replies of writes."""
-_PEER_BYTES, _NODE_BYTES = _CROWDED_BYTES, 64 << 20
-"""With more for one peer or for all, the other requests wait."""
-_LIGHT_BYTES, _SHARE_MAX = 64 << 10, _NODE_BYTES // 4
+_PEER_BYTES = RECORDS_BYTES // 4
+"""The room for the replies, effects and loaded records of one peer, and again for those of its light groups.
+Each is copied several times, and replicas must keep the replies of writes."""
+_NODE_BYTES = 64 << 20
+"""The same for all peers."""
+_SHARE_MAX = _NODE_BYTES // 4
 """What counts for all: not the many peers that have little, and not all of one that does not read."""
 _POSTPONES = int(Ability.POSTPONES)
 
@@ -80,6 +83,14 @@ class Served(Answer, eq=False):
     size: int = 0
     """Its share of `Acceptor.unanswered`."""
     is_answered: bool = False
+    overtakes: bool = False
+    """Whether it runs in the room of light groups."""
+
+    @property
+    def is_crowded(self) -> bool:
+        """Whether it has no room for further requests."""
+        acceptor = self.acceptor
+        return (acceptor.overtaken + self.size if self.overtakes else acceptor.under_way) > _PEER_BYTES
 
     def weigh(self, size: int) -> None:
         """Count the bytes that it has made beyond those of its requests, which their sender limits."""
@@ -138,7 +149,7 @@ class Serving:
     update_time: Callable[[], None]
     bundles: Callable[[], Bundles | None] = lambda: None
     """Returns what runs groups in the native core, if that may run any now."""
-    waiting: dict[Acceptor, deque[GroupEntry]] = field(factory=dict, init=False)
+    waiting: dict[Acceptor, WaitingGroups] = field(factory=dict, init=False)
     """The groups that wait for room. The connection that was served last is last."""
     _heavy: list[Acceptor] = field(factory=list, init=False)
 
@@ -162,16 +173,17 @@ class Serving:
         """Serve the groups of one GROUPS frame, if this node can do so alone now."""
         self.update_time()
         for group in groups.entries:
-            if acceptor in self.waiting or not self._take(acceptor, group):
-                self.waiting.setdefault(acceptor, deque()).append(group)
+            earlier = self.waiting.get(acceptor)
+            if (earlier and earlier.has_lane_of(group)) or not self._take(acceptor, group, earlier):
+                self.waiting.setdefault(acceptor, WaitingGroups(self.roster.store.slot_of)).add(group)
 
     def go_on(self) -> None:
         """Serve the waiting groups that have room now, or are late. Each turn looks at them."""
         self.update_time()
         for acceptor, groups in list(self.waiting.items()):
             count = len(groups)
-            while groups and not acceptor.is_closed and self._take(acceptor, groups[0]):
-                groups.popleft()
+            while groups and not acceptor.is_closed and self._take(acceptor, groups.first, None):
+                groups.remove_first()
             if acceptor.is_closed or not groups:
                 del self.waiting[acceptor]
             elif len(groups) < count:
@@ -182,12 +194,11 @@ class Serving:
         if any([acceptor.unsent for acceptor in self._heavy]):
             self.turn.soon(lambda: None)
 
-    def _take(self, acceptor: Acceptor, group: GroupEntry) -> bool:
-        """Run a group, or answer that it has not run. False: it must wait."""
+    def _take(self, acceptor: Acceptor, group: GroupEntry, earlier: WaitingGroups | None) -> bool:
+        """Run a group, or answer that it has not run. False: it must wait. The `earlier` ones do."""
         refused, revoked, turn = acceptor.refused, self.roster.revoked, self.turn
         lane, request_id, late_ms = group.lane, group.request_id, turn.steady_ms - group.until_ms
         answer = Served(acceptor, group.number, 0, lane, group.again, turn.mono_s - late_ms / 1000)
-        under_way = acceptor.under_way
         if 0 <= late_ms < _JUST_MS and not _was_busy(self.roster):
             # An answer, and no refusal, which would hold up those behind it until they are late as well.
             answer.have(0, [self._too_late(acceptor, args) for args in group.requests])
@@ -198,22 +209,43 @@ class Serving:
             or self._is_untimely(acceptor.peer, group)
         ):
             answer.refuse()
-        elif under_way > _CROWDED_BYTES and _may_return(acceptor, group):
+        elif not earlier and self._has_room(acceptor):
+            acceptor.overtaken = 0
+            self._begin(answer, group)
+        elif self._may_overtake(acceptor, group, earlier):
+            before, answer.overtakes = acceptor.under_way, True
+            self._begin(answer, group)
+            acceptor.overtaken += acceptor.under_way - before
+        elif _may_return(acceptor, group):
             answer.stop_lane()
             answer.have(0, [])
-        elif under_way > _PEER_BYTES or (self._heavy and self._bytes_of_all() > _NODE_BYTES):
-            return False
         else:
-            if request_id:
-                answer.request_id = RequestId(request_id, acceptor, revoked)
-            if lane:
-                refused.pop(lane, None)
-            if group.may_wait or (lane and (held := acceptor.passed_on.get(lane)) and held.are_busy):
-                answer.lanes = _lanes_of(acceptor, lane, stays=not group.may_wait)
-            self._serve(answer, (group.read_level, group.write_level, group.resp), group.requests)
-            if acceptor.unsent + acceptor.unanswered > _LIGHT_BYTES and acceptor not in self._heavy:
-                self._heavy.append(acceptor)
+            return False
         return True
+
+    def _has_room(self, acceptor: Acceptor) -> bool:
+        return acceptor.under_way <= _PEER_BYTES and not (self._heavy and self._bytes_of_all() > _NODE_BYTES)
+
+    def _may_overtake(self, acceptor: Acceptor, group: GroupEntry, earlier: WaitingGroups | None) -> bool:
+        """Whether a group is light, and those like it have left room since the others last had some."""
+        if acceptor.overtaken > _PEER_BYTES or self._bytes_of_all() > 2 * _NODE_BYTES:
+            return False
+        if not _postpones(acceptor) or (earlier and earlier.has_reads_like(group)):
+            return False
+        bundles = self.bundles()
+        return bundles is not None and is_light(group.requests, bundles.core.held, LIGHT_BYTES)
+
+    def _begin(self, answer: Served, group: GroupEntry) -> None:
+        acceptor, lane = answer.acceptor, group.lane
+        if group.request_id:
+            answer.request_id = RequestId(group.request_id, acceptor, self.roster.revoked)
+        if lane:
+            acceptor.refused.pop(lane, None)
+        if group.may_wait or (lane and (held := acceptor.passed_on.get(lane)) and held.are_busy):
+            answer.lanes = _lanes_of(acceptor, lane, stays=not group.may_wait)
+        self._serve(answer, (group.read_level, group.write_level, group.resp), group.requests)
+        if acceptor.unsent + acceptor.unanswered > LIGHT_BYTES and acceptor not in self._heavy:
+            self._heavy.append(acceptor)
 
     def _too_late(self, acceptor: Acceptor, args: list[bytes]) -> bytes:
         if acceptor in self.waiting:
@@ -221,7 +253,7 @@ class Serving:
         return undone(args, f"the request reached {self.name} too late")
 
     def _bytes_of_all(self) -> int:
-        self._heavy = [one for one in self._heavy if not one.is_closed and one.under_way > _LIGHT_BYTES]
+        self._heavy = [one for one in self._heavy if not one.is_closed and one.under_way > LIGHT_BYTES]
         return sum([min(one.under_way, _SHARE_MAX) for one in self._heavy])
 
     def _serve(self, answer: Served, options: RequestOptions, requests: Any) -> None:
@@ -283,10 +315,15 @@ class Serving:
         options: RequestOptions,
         requests: PackedList,
     ) -> bool:
-        may_return = bool(answer.again) and not answer.lane and len(requests) > 1
         # The load grows by the replies that wait for a comparison.
         before = self.load.waiting_bytes + bundles.core.grown
-        is_served = bundles.serve_reads(replica_set, options, requests, answer, may_return=may_return)
+        try:
+            is_served = bundles.serve_reads(replica_set, options, requests, answer)
+        except TooLargeError:
+            is_served = bool(answer.again) and not answer.lane and len(requests) > 1
+            if is_served:
+                answer.weigh(_PEER_BYTES + 1)  # the replies were made in vain, which must not fill a turn
+                answer.have(0, [])
         answer.weigh(self.load.waiting_bytes + bundles.core.grown - before - requests.size)
         return is_served
 
@@ -365,7 +402,7 @@ class Serving:
         asked = sum(map(size_of, requests)) if type(requests) is list else requests.size
         is_apart = is_apart or self.router.backend.holds_any
         for args in requests[len(here.replies) :]:
-            if here.replies and acceptor.under_way > _CROWDED_BYTES and _postpones(acceptor):
+            if here.replies and answer.is_crowded and _postpones(acceptor):
                 answer.stop_lane()
                 break
             here.request_id = answer.request_id and answer.request_id.of(len(here.replies))
@@ -386,7 +423,7 @@ def _may_return(acceptor: Acceptor, group: GroupEntry) -> bool:
     """Whether a whole group may be returned. The first one of a lane that comes again keeps its place."""
     if group.lane:
         return _postpones(acceptor) and group.lane not in acceptor.refused
-    return bool(group.again)
+    return bool(group.again) or (len(group.requests) > 1 and _postpones(acceptor))
 
 
 def _was_busy(roster: Roster) -> bool:

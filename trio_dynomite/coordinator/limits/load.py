@@ -4,7 +4,8 @@ Requests that wait for another node, and replies that wait for a quorum, are cou
 half of the bytes are used (`is_high`), clients with requests under way must wait. When all are used, or too
 many requests wait, new ones are refused before anything is done.
 
-One request or group uses at most half of the bytes, however large it is, so that it leaves room for others.
+A group counts as one request, since it has nothing but the bytes of its own. Each uses at most half of the
+bytes, however large it is, so that it leaves room for others.
 """
 
 from attrs import define, field
@@ -29,16 +30,16 @@ class Load:
     _exempt_bytes: int = 0
     """Those of them by which single requests exceed half of the limit."""
 
-    def begin(self, size: int, count: int = 1) -> None:
+    def begin(self, size: int) -> None:
         """Count something that starts to wait."""
-        self.in_flight += count
+        self.in_flight += 1
         self.waiting_bytes += size
         if size > (half := self.waiting_bytes_max >> 1):
             self._exempt_bytes += size - half
 
-    def end(self, size: int, count: int = 1) -> None:
+    def end(self, size: int) -> None:
         """Stop counting it. `size` is that of its `begin`."""
-        self.in_flight -= count
+        self.in_flight -= 1
         self.waiting_bytes -= size
         if size > (half := self.waiting_bytes_max >> 1):
             self._exempt_bytes -= size - half

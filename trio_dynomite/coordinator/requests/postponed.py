@@ -9,6 +9,9 @@ Those of one key must still run in order. So the later reads on that replica set
 they have come back with a reply. A read may be returned only if it is sent **ahead**, while an earlier read
 of its client is still with another node.
 
+Each returned read has cost the time of two nodes. So a client has a **window** of reads that may be under
+way. It grows by one with each reply, and shrinks by one with each return.
+
 A push that was postponed no longer fails together with the writes before it (`announcements.py`). So it is
 refused if any write of its client has failed meanwhile.
 """
@@ -33,7 +36,8 @@ HELD_BYTES = 16 << 20
 _LIGHT_BYTES = 1 << 10
 """Less is not counted: the number of a client's replies is limited, too."""
 _REPEATS = 64
-"""So many postponed reads, or requests of a lane, are sent at a time."""
+"""So many postponed requests of a lane are sent at a time."""
+_WINDOW_FIRST, _WINDOW_LEAST, _WINDOW_MOST = 64, 2, 2_000
 
 
 class Read(Protocol):
@@ -69,6 +73,7 @@ class Postponed:
     """The error of the cluster with which a write has ended, since the client last had all its replies."""
     _under_way: int = 0
     """Its reads that are with other nodes, and follow no write."""
+    _window: int = _WINDOW_FIRST
     _sizes: dict[Waiter, int] = field(factory=dict)
     """For places in its queue, the bytes of their replies, and of the effects that these wait for."""
     held: int = 0
@@ -93,7 +98,7 @@ class Postponed:
     @property
     def is_full(self) -> bool:
         """Whether the client's next commands must wait for replies."""
-        return self.holds_much or self.has_requests
+        return self.holds_much or self.has_requests or self._under_way >= self._window
 
     def hold(self, place: Waiter, size: int) -> None:
         """Count bytes until a place has left the client's queue."""
@@ -125,8 +130,13 @@ class Postponed:
 
     def add(self, read: Read) -> None:
         """Postpone a read."""
+        self._window = max(self._window - 1, _WINDOW_LEAST)
         insort(self._reads, read, key=lambda one: one.order)
         self._first[read.replica_set] = min(read.order, self._first.get(read.replica_set, read.order))
+
+    def note_answered(self) -> None:
+        """Count the reply of a read."""
+        self._window = min(self._window + 1, _WINDOW_MOST)
 
     def came_back(self) -> None:
         """Count a read that is no longer with another node, after it was answered or added."""
@@ -153,7 +163,7 @@ class Postponed:
         self._lanes = {lane: None for lane in self._lanes if lane.is_postponed}
         if self._under_way:  # those could run before them
             return
-        reads = self._reads[:_REPEATS]
+        reads = self._reads[: self._window]
         if self.holds_much:
             firsts = [read for read in self._reads if not self.has_earlier(read)]
             reads = [read for read in firsts if read.waiter not in behind][:1]
