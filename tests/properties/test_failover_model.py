@@ -4,8 +4,8 @@ It has the rules of `coordinator/replication/uncommitted.py`, `tails.py` and `te
 Every transaction reads and writes the same two keys. Any majority may elect any of its members at any time,
 and any frame or answer may be late or lost. A replaced primary may go on writing. The ring and lost data are
 left out, and the numbers of terms and writes stand for their timestamps. A primary may get a lease, and then
-answers reads alone (`leased.py`). With three racks, a replica that accepts a frame may answer its client at
-once (`once/early.py`).
+answers reads alone (`leased.py`), also of keys that its uncommitted write lacks. With three racks, a replica
+that accepts a frame may answer its client at once (`once/early.py`).
 
 A busy node makes its peers wait longer. Since any step may be late here, that adds no state, unless it
 renews a lease.
@@ -35,7 +35,7 @@ GATE, DROP, CATCH_UP, FENCE, ROLL_BACK, TERMS = RULES = (
 )
 FROM_ALL, COMMITTED, GRANT, BUSY = LEASE_RULES = (
     "a lease comes from all replicas, when they have no unresolved writes",
-    "a primary reads alone only when its writes are committed",
+    "a primary reads a key alone only when its writes of that key are committed",
     "nobody helps another primary before a lease has ended",
     "the message of a busy node renews no lease",
 )
@@ -192,6 +192,8 @@ class Model:
                 yield from self.repairs(state, at)
             if node.lease == VALID and (node.uncommitted == NONE or self.without == COMMITTED):
                 check_read(state.writes, node.parts)
+            elif node.lease == VALID:
+                check_read_beside(state.writes, node.parts, node.uncommitted)
             elif node.leads and node.leads == state.term:
                 yield from self.leasing(state, at)
 
@@ -316,6 +318,12 @@ def check_read(writes: tuple[Write, ...], parts: int) -> None:
     check(writes, parts)
     if any(parts & whole(number) and not write.acks for number, write in enumerate(writes)):
         raise AnomalyError("a read shows a write that can be lost")
+
+
+def check_read_beside(writes: tuple[Write, ...], parts: int, uncommitted: int) -> None:
+    """A key that only the other transactions have written shows these, whatever becomes of that one."""
+    others = (*writes[:uncommitted], Write(0, 0), *writes[uncommitted + 1 :])
+    check_read(others, parts & ~whole(uncommitted))
 
 
 def test_three_racks_keep_transactions_whole_and_in_order() -> None:

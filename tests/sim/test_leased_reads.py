@@ -56,6 +56,66 @@ def test_a_read_shows_no_write_that_only_the_primary_has(uses_core, level, wait_
     assert reader.ask(f"GET {key}") != "new"
 
 
+def beside_a_write(uses_core, *writes, level="DC_QUORUM"):
+    """Return a cluster whose primary waits for its replicas after some writes, and a key that has "old"."""
+    cluster, key = with_key(uses_core)
+    cluster.start_proxies("p1")
+    cluster.ask("p1", f"SET {key} old")  # so it reads at the primary
+    cluster.delay("a1", "b1 c1", 0.01)
+    keep_reading(cluster, key)
+    cluster.connect("a1", level).send(*[write.replace("KEY", key) for write in writes])
+    cluster.wait(0.002)
+    return cluster, key
+
+
+@pytest.mark.parametrize("node", ["a1", "p1"])
+def test_a_read_waits_for_no_write_of_another_key(uses_core, node):
+    cluster, key = beside_a_write(uses_core, "SET {KEY}other 1", "INCR {KEY}count")
+
+    assert (seconds_of(cluster, node, f"GET {key}") < 0.01) == uses_core
+
+
+def test_a_read_waits_for_no_write_of_another_key_after_writes_at_dc_one(uses_core):
+    cluster, key = beside_a_write(uses_core, "SET {KEY}other 1", level="DC_ONE")
+    assert seconds_of(cluster, "a1", f"GET {key}") > 0.01, "only the uncommitted batches have known keys"
+    keep_reading(cluster, key)
+
+    cluster.connect("a1").send(f"SET {{{key}}}other 2")
+    cluster.wait(0.002)
+
+    assert (seconds_of(cluster, "a1", f"GET {key}") < 0.01) == uses_core
+
+
+@pytest.mark.parametrize("node", ["a1", "p1"])
+@pytest.mark.parametrize("read", ["EXISTS KEY", "TTL KEY", "MGET {KEY}other KEY"])
+@pytest.mark.parametrize(
+    "writes",
+    [
+        ["DEL KEY"],
+        ["SET {KEY}first 1", "EXPIRE KEY 100"],
+        ["RENAME KEY {KEY}new"],
+        ["MULTI", "SET {KEY}first 1", "APPEND KEY er", "EXEC"],
+        ["FLUSHALL"],
+    ],
+)
+def test_a_read_waits_for_each_write_of_its_keys(uses_core, node, read, writes):
+    cluster, key = beside_a_write(uses_core, *writes)
+    start_s = cluster.now_s
+
+    assert not isinstance(cluster.ask(node, read.replace("KEY", key)), ErrorReply)
+    assert cluster.now_s - start_s > 0.01
+
+
+def test_a_read_waits_for_a_write_that_is_held_back_behind_others(uses_core):
+    cluster, key = beside_a_write(uses_core, "SET {KEY}first 1")
+    for request in ("SET {KEY}second 1", "GET {KEY}none", "SET KEY new"):
+        cluster.connect("a1").send(request.replace("KEY", key))
+        cluster.wait(0.001)
+    cluster.isolate("a1")
+
+    assert cluster.ask("a1", f"GET {key}") != "new"
+
+
 def test_a_primary_that_was_paused_and_replaced_returns_no_old_value(uses_core):
     cluster, key = with_key(uses_core)
     client = cluster.connect("a1")

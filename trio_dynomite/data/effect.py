@@ -90,9 +90,9 @@ def first_of(effects: Flat) -> Flat:
     return effects if type(effects) is list else effects.first_effect()  # type: ignore[attr-defined]
 
 
-def each_key(effects: Flat) -> list[bytes]:
-    """Return what each effect has in the place of its key."""
-    return effects[2::FIELDS] if type(effects) is list else effects.keys()  # type: ignore[attr-defined]
+def each_key(effects: Flat, first: int = 0) -> list[bytes]:
+    """Return what each effect has in the place of its key, from the one with this index on."""
+    return effects[first * FIELDS + 2 :: FIELDS] if type(effects) is list else effects.keys(first)  # type: ignore[attr-defined]
 
 
 def keys_in(effects: Flat) -> list[bytes]:

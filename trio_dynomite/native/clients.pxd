@@ -32,7 +32,9 @@ cdef class ReplicaSet:
     cdef list bundles  # those that wait for the acknowledgements of that batch
     cdef list quorum_writes  # that batch's; None if unknown
     cdef double leased_until_s  # until then, quorum reads need no comparison
+    cdef object written  # unless they have keys of these sets
     cdef uint64_t asked_in  # the core's `entries` for which that holds
+    cdef Py_ssize_t asked_at  # and the size of the batch
     cdef bint is_ready(self) noexcept
     cdef Py_ssize_t batch_size(self) except -1
     cdef int mark_quorum(self, Py_ssize_t first) except -1

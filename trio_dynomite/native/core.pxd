@@ -32,7 +32,7 @@ cdef class Core:
     cdef public object script_announces  # `announcements.of_script`, for the arguments that nodes run
     cdef public object shortcuts  # `server/shortcuts.py`
     cdef public object make_pop  # `waiting_pops.Pop`, with its first fields
-    cdef public object leased_until_s  # that of `LeasedReads`
+    cdef public object lease_of  # that of `LeasedReads`
     cdef uint64_t entries  # how often `enter` was called
     cdef int unanswered  # the kinds of the writes that wait, among the bytes that are being served
     cdef ReplicaSet unanswered_replica_set  # that of all of them; None if they have several
@@ -72,7 +72,7 @@ cdef class Core:
     cdef int _need_on(self, Client client, ReplicaSet replica_set, Request* request) except? -100
     cdef int _need_of_write(self, Client client, ReplicaSet replica_set) noexcept
     cdef int _need_of_read(self, Client client, ReplicaSet replica_set, Request* request) except? -100
-    cdef bint _is_leased(self, ReplicaSet replica_set) except -1
+    cdef bint _is_leased(self, ReplicaSet replica_set, Request* request) except -1
     cdef bint _writes_after(self, Request* request) except -1
     cdef int _take(self, Client client, ReplicaSet replica_set, int need, Request* request) except -1
     cdef int _need_of_item(self, Client client, ReplicaSet replica_set, Request* request, Item item) except? -100

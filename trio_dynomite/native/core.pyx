@@ -533,24 +533,29 @@ cdef class Core:
             return LATER if client.read_level else AWAY  # it must see the writes that are on their way
         if asks <= 0:
             return 0 if not asks else FETCHED if replica_set.has_reader else DECLINED
-        if client.read_level == DC_QUORUM and replica_set.is_ready() and self._is_leased(replica_set):
-            return 0
         # The primary need not hold the client's next write until the read has been compared. The replicas
         # confirm both together, as they do for a transaction.
-        if acks > 0 and client.read_level == client.write_level == DC_QUORUM and self._writes_after(request):
-            if replica_set.owner.is_in_step:
-                return acks + OF_READS
+        cdef bint may_confirm = acks > 0 and client.read_level == client.write_level == DC_QUORUM
+        cdef bint joins_batch = may_confirm and replica_set.batch_size() and self._writes_after(request)
+        if client.read_level == DC_QUORUM and replica_set.is_ready() and not joins_batch:
+            # A read that is compared may run again, so no later one may be answered before.
+            if client.division is None or client.division.find(<PyObject*>replica_set, ASKED) < 0:
+                if self._is_leased(replica_set, request):
+                    return 0
+        if may_confirm and self._writes_after(request) and replica_set.owner.is_in_step:
+            return acks + OF_READS
         return ASKED
 
-    cdef bint _is_leased(self, ReplicaSet replica_set) except -1:
-        """As `LeasedReads.may_answer`. Between `enter` and `leave`, only a write or the time can end a lease.
+    cdef bint _is_leased(self, ReplicaSet replica_set, Request* request) except -1:
+        """Ask `LeasedReads.lease_of`. Between `enter` and `leave`, only a write or the time can change a lease.
 
         The time is that after the client's bytes have come: the process may have been paused since it asked."""
-        if replica_set.asked_in != self.entries:
-            replica_set.asked_in, replica_set.leased_until_s = self.entries, self.leased_until_s(replica_set.owner)
+        if replica_set.asked_in != self.entries or replica_set.asked_at != replica_set.batch_size():
+            replica_set.asked_in, replica_set.asked_at = self.entries, replica_set.batch_size()
+            replica_set.leased_until_s, replica_set.written = self.lease_of(replica_set.owner)
             self.runner.has_news |= <bint>self.turn.has_more  # the lease may need a renewal
         cdef int64_t now_ns = self.now_ns if self.tallies.stopwatch == NULL else self.tallies.lap_ns
-        return now_ns * 1e-9 < replica_set.leased_until_s and not replica_set.batch_size()
+        return now_ns * 1e-9 < replica_set.leased_until_s and not _has_key_in(request, replica_set.written)
 
     cdef bint _writes_after(self, Request* request) except -1:
         """Whether a write follows a request in the client's bytes."""
@@ -944,6 +949,19 @@ cdef class Core:
                 self._missing(&request, missing)
         return missing
 
+    def reads_any(self, PackedList requests not None, written) -> bool:
+        """Whether a peer's reads may have a key of one of these sets."""
+        cdef Packed data = Packed(requests.buffer.data, requests.buffer.data + requests.buffer.size)
+        cdef Request request
+        for _ in range(requests.count if written else 0):
+            if _is_digest(data.at, data.end):
+                break
+            if not read_packed(&data, &request) or self.placer.place(None, &request) is None:
+                return True
+            if _has_key_in(&request, written):
+                return True
+        return False
+
     def held(self, bytes key not None) -> tuple[int, int] | None:
         """Return about the bytes of a key's value, and the number of its elements, which is at least 1. Return None
         if only storage knows them."""
@@ -1037,6 +1055,19 @@ cdef Py_ssize_t _bytes_for_python(Core core, Client client, const uint8_t* start
         if run == least:
             return run_start - start
     return PY_SSIZE_T_MAX
+
+
+cdef bint _has_key_in(Request* request, sets) except -1:
+    """Whether one of some sets has a key of a placed request."""
+    cdef set keys
+    cdef int at = request.first
+    while sets and at <= request.last:
+        key = request.args[at][:request.sizes[at]]
+        for keys in sets:
+            if key in keys:
+                return True
+        at += request.step
+    return False
 
 
 cdef inline bint _is_ping(Client client, Command asked, Request* request) noexcept:

@@ -85,14 +85,17 @@ cdef class Effects(PackedList):
                 return False
         return True
 
-    def keys(self) -> list[bytes]:
-        """Return the key of each effect, without decoding any payload."""
+    def keys(self, uint32_t first=0) -> list[bytes]:
+        """Return the key of each effect from an index on, without decoding any payload."""
         cdef Packed data = Packed(self.buffer.data, self.buffer.data + self.buffer.size)
         cdef Encoded effect
         cdef list keys = []
+        cdef uint32_t count = 0
         while read_effect(&data, &effect):
-            keys.append(effect.key.data[:effect.key.size])
-        return keys if 6 * len(keys) == self.count else self.values()[2::6]
+            if count >= first:
+                keys.append(effect.key.data[:effect.key.size])
+            count += 1
+        return keys if 6 * count == self.count else self.values()[6 * first + 2::6]
 
     def first_effect(self) -> list:
         """Return the kind, slot and key of the first effect. Its payload may be long, so it is not copied."""

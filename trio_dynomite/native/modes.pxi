@@ -65,15 +65,15 @@ cdef int _need_in_mode(Core core, Client client, Command asked, ReplicaSet repli
     """As `Core._need`. No reply may wait: an invalidation could overtake it."""
     if asked.form != REGULAR or client.division is not None or replica_set is core.placer.several:
         return DECLINED
-    if client.is_watching and not asked.writes and not _is_as_new_as_versions(core, client, replica_set):
+    if client.is_watching and not asked.writes and not _is_as_new_as_versions(core, client, replica_set, request):
         return DECLINED
     return DECLINED if core._need(client, replica_set, request) else 0
 
 
-cdef bint _is_as_new_as_versions(Core core, Client client, ReplicaSet replica_set) except -1:
-    """Whether this node answers reads as `atomic.versions` promises: as the primary, at the write level."""
+cdef bint _is_as_new_as_versions(Core core, Client client, ReplicaSet replica_set, Request* request) except -1:
+    """Whether this node answers a read as `atomic.versions` promises: as the primary, at the write level."""
     cdef int acks = replica_set.acks[client.write_level]
-    return acks == 0 or (acks > 0 and client.write_level == DC_QUORUM and core._is_leased(replica_set))
+    return acks == 0 or (acks > 0 and client.write_level == DC_QUORUM and core._is_leased(replica_set, request))
 
 
 cdef int _remember(Client client, Request* request) except -1:

@@ -448,7 +448,7 @@ def native_server(server: Server) -> NativeServer | None:
     routing.on_change.append(lambda: placer.set_homes(_rules_for_core(routing)))
     placer.set_homes(_rules_for_core(routing))
     core.make_pop = partial(Pop, core, coordinator.blocking)
-    core.leased_until_s = coordinator.quorums.leased.until_s
+    core.lease_of = coordinator.quorums.leased.lease_of
     core.script_announces = partial(of_script, coordinator.router)
     core.read_chance = (
         0.0 if coordinator.router.read_repair is None else coordinator.router.read_repair.chance

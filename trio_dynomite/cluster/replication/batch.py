@@ -76,6 +76,9 @@ class Batch(Struct, eq=False):
     """When it was first sent."""
     due_s: float = -inf
     """Its deadline, without the time in which this node was late."""
+    keys: set[bytes] | None = None
+    keyed: int = 0
+    """The keys of so many of its effects, once a read has asked for them (`replication/leased.py`)."""
 
     # What a batch has from the moment in which it joins a queue
     queue: CommitQueue | None = None
@@ -117,7 +120,7 @@ class Batch(Struct, eq=False):
 
     def leave_queue(self) -> None:
         """Drop what only an uncommitted batch needs."""
-        self.queue, self.body, self.before, self.replies = None, b"", b"", None
+        self.queue, self.body, self.before, self.replies, self.keys = None, b"", b"", None, None
         if not self.outstanding and (self.acks or self.losses):
             self.effects = []
 
@@ -147,7 +150,7 @@ class Batch(Struct, eq=False):
 
     def _done(self) -> None:
         if self.queue is None:
-            self.effects = []  # it may stay as the last batch that was sent
+            self.effects, self.keys = [], None  # it may stay as the last batch that was sent
         if self.on_done is not None:
             self.on_done(not self.losses)
 

@@ -162,15 +162,27 @@ class Bundles:
             keys = [key for args in ran.requests[: len(ran.replies)] for key in spec_of(args).keys(args)]
             self.confirm(replica_set, options, keys, ran, request_id)
 
+    def _is_leased(self, replica_set: ReplicaSet, requests: PackedList, *, follows: bool) -> bool:
+        if follows:
+            return self.quorums.leased.may_answer(replica_set)
+        until_s, written = self.quorums.leased.lease_of(replica_set)
+        return until_s > -inf and not self.core.reads_any(requests, written)
+
     def serve_reads(
-        self, replica_set: ReplicaSet, options: RequestOptions, requests: PackedList, group: Whole
+        self,
+        replica_set: ReplicaSet,
+        options: RequestOptions,
+        requests: PackedList,
+        group: Whole,
+        *,
+        follows: bool,
     ) -> bool:
         """Answer a peer's group of reads. False: they must come one by one.
 
-        Raises TooLargeError if their replies are the reason."""
+        Raises TooLargeError if their replies are the reason. `follows`: they are in a lane, behind writes."""
         assert replica_set.native is not None
         level = options[0]
-        is_leased = level is _QUORUM and self.quorums.leased.may_answer(replica_set)
+        is_leased = level is _QUORUM and self._is_leased(replica_set, requests, follows=follows)
         is_too_large = False
         if level and not is_leased and replica_set.compared_again(level):
             reads = Compared(self.forwarder, self.core, replica_set, options, requests, group=group)

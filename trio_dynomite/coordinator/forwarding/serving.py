@@ -318,7 +318,7 @@ class Serving:
         # The load grows by the replies that wait for a comparison.
         before = self.load.waiting_bytes + bundles.core.grown
         try:
-            is_served = bundles.serve_reads(replica_set, options, requests, answer)
+            is_served = bundles.serve_reads(replica_set, options, requests, answer, follows=bool(answer.lane))
         except TooLargeError:
             is_served = bool(answer.again) and not answer.lane and len(requests) > 1
             if is_served:

@@ -106,6 +106,7 @@ class Sender:
 
     def _replicate(self, replica_set: ReplicaSet, batch: Batch) -> None:
         if not self.uncommitted.takes(replica_set, batch):
+            replica_set.released = batch
             self._send(replica_set, batch, _receivers(replica_set, batch))
 
     def _spread(self, queue: BatchQueue, batch: Batch) -> None:

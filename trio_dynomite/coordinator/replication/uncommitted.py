@@ -151,7 +151,7 @@ class UncommittedWrites(WriteGate):
         replica_set, batches = queue.replica_set, queue.batches
         self.tails.terms.committed(replica_set, newest_clock(last.effects))
         while batches and (batches[0].number <= last.number or not batches[0].quorum_writes):
-            batch = batches.popleft()
+            batch = replica_set.released = batches.popleft()
             if replica_set.is_retired:
                 self.hint(batch.effects)
             else:
@@ -167,6 +167,7 @@ class UncommittedWrites(WriteGate):
         batches = list(self._pending.pop(queue.replica_set).batches)
         queue.batches.clear()
         first, last = batches[0], batches[-1]
+        queue.replica_set.released = last
         tail = UncommittedTail.on(
             queue.replica_set, _unresolved(batches), first.since, newest_clock(last.effects)
         )

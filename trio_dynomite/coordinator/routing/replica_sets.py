@@ -91,6 +91,8 @@ class ReplicaSet:
     """Whether the ring has changed: the keys have other replica sets now."""
     sent: Batch = field(factory=Batch)
     """The last batch that was sent."""
+    released: Batch = field(factory=Batch)
+    """The last one that is not among the uncommitted ones. A majority that has it has all earlier writes."""
     spans: Spans = ()
     """The positions of its keys."""
     local_names: tuple[str, ...] = ()
@@ -170,7 +172,7 @@ class ReplicaSet:
             )
         if self.is_ready and not before:
             self.succession.begin_term()
-            self.sent = Batch()  # this node may have writes that no other replica has
+            self.sent = self.released = Batch()  # this node may have writes that no other replica has
         elif not self.is_ready:
             self.batch.is_urgent = True  # it must leave while the replicas still take its view number
             if not self.batch.effects:  # a frame of the next term would not confirm these replies

@@ -150,11 +150,11 @@ def test_lease_is_asked_for_once_and_must_outlast_the_arrival_of_each_read(
     assert replica_set.native is not None
     replica_set.native.set(False, False, False, False, [0, 1, -1, -1], [0, 1, -1, -1])
 
-    def leased_until_s(asked_for: object) -> float:
+    def lease_of(asked_for: object) -> tuple[float, tuple]:
         questions.append(asked_for)
-        return time.monotonic() + lease_s
+        return time.monotonic() + lease_s, ()
 
-    node.server.connections.native.core.leased_until_s = leased_until_s
+    node.server.connections.native.core.lease_of = lease_of
     for wire in wires:
         wire.sendall(encoded((b"GET", b"a")))
     node.turns()
