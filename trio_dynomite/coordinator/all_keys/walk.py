@@ -155,8 +155,8 @@ class Walk:
     """The deadline that the client of a flush has set. No stretch is flushed after it."""
     prefers_others: Callable[[ReplicaSet], bool] = lambda replica_set: False
     """Whether another replica should answer at `DC_ONE`, although this node serves."""
-    command: object = field(factory=object)
-    """Stands for its command in the room."""
+    whole: Walks | None = None
+    """The walks that share its command, and so its place in the room."""
     waiter: Waiter | None = None
     stretch: Stretch | None = None
     tried: list[Peer] = field(factory=list)
@@ -262,7 +262,7 @@ class Walk:
             self._end(value)
         elif value is None:
             self._failed(REFUSED)
-        elif (size := self.walker.room.add(self.command, _bytes_of(value))) > self._reply_max:
+        elif (size := self.walker.room.add(self.whole or self, _bytes_of(value))) > self._reply_max:
             self._end(error(TOO_LONG))
         elif self.fold(value):
             self.has_begun = True
@@ -276,7 +276,8 @@ class Walk:
 
     def _go_on(self, size: int) -> None:
         """Ask for the next stretch, when there is room for a command with so many bytes."""
-        if size <= LIGHT_BYTES or self.walker.room.admits(self.command, self.walker.groups.turn.mono_s):
+        room, now_s = self.walker.room, self.walker.groups.turn.mono_s
+        if size <= LIGHT_BYTES or room.admits(self.whole or self, now_s):
             self._renew()
             self._next()
         else:
@@ -306,10 +307,9 @@ class Walk:
     def _end(self, reply: bytes) -> None:
         if self.is_flush and self.has_begun and is_error(reply):
             reply = partly_done(reply)
-        if not isinstance(self.command, Walks):
-            self.walker.room.end(self.command, self.walker.groups.turn.mono_s)
+        self.walker.room.end(self, self.walker.groups.turn.mono_s)
         self.reply, waiter = reply, self.waiter
-        del self.waiter, self.fold, self.finish, self.command  # a cycle through them would keep the keys
+        del self.waiter, self.fold, self.finish, self.whole  # a cycle through them would keep the keys
         if waiter is not None:
             waiter.done(reply)
 
@@ -328,7 +328,7 @@ class Walks:
         """As `Walk.start`."""
         self._left = len(self.walks)
         for walk in self.walks:
-            walk.command = self
+            walk.whole = self
             if (reply := walk.start(lambda: self)) is not None:
                 self.done(reply)
         if not self._left:
