@@ -70,11 +70,6 @@ class Capabilities:
     outlives_node: bool = False
     """Its records are there when a node starts again, whatever the settings."""
 
-    @property
-    def is_on_disk(self) -> bool:
-        """Whether the node itself reads its records from a disk."""
-        return not (self.is_in_memory or self.is_remote)
-
 
 ENGINES: Mapping[str, Capabilities] = {
     "memory": Capabilities(is_in_memory=True),

@@ -96,8 +96,8 @@ class Store(Listing):
     capabilities: ClassVar[Capabilities] = Capabilities()
     fetches: ClassVar[bool] = False
     """Whether records may have to be fetched before they are used, and are stored only by `commit`."""
-    read_cost: ClassVar[int] = 1
-    """How many times as much it costs to walk through records as in memory."""
+    walks_on_disk: ClassVar[bool] = False
+    """Whether a walk through records reads the node's disk."""
     divides: ClassVar[bool] = True
     """Whether it can read and write parts of a huge slot, and segments of a long string."""
     evicts: ClassVar[bool] = False
@@ -411,7 +411,7 @@ class Store(Listing):
 
     def keys(self, slot: int) -> Iterator[bytes]:
         """Iterate over a slot's keys, in any number of turns. New and removed ones may be included or not."""
-        return iter(self.records[slot] if self.capabilities.is_on_disk else [*self.records[slot]])
+        return iter(self.records[slot] if self.walks_on_disk else [*self.records[slot]])
 
     def follow(self, recount: Recounting | None) -> None:
         """Tell a recount from now on which keys of its slot are written, and maybe others. None: stop."""

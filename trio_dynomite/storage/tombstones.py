@@ -53,7 +53,7 @@ def worth_reading(store: Store, slots: set[int], records_max: int) -> set[int]:
 
     On disk, finding them reads the whole slot. Slots with few tombstones take turns, up to about
     `records_max` records; otherwise a few deletions would make each round read the whole disk."""
-    if not store.capabilities.is_on_disk:
+    if not store.walks_on_disk:
         return slots
     chosen = set()
     for slot in sorted(slots, key=store.horizons.__getitem__):

@@ -108,7 +108,7 @@ class Check:
         store, slot, recount = self.store, self.slot, self._sums
         if self._keys is None or recount is None or not store.catch_up(recount):
             self._keys, self._flush_stamp = store.keys(slot), store.flush_stamps[slot]
-            is_too_large = store.capabilities.is_on_disk and len(store.records[slot]) > _FOLLOWED_MAX
+            is_too_large = store.walks_on_disk and len(store.records[slot]) > _FOLLOWED_MAX
             self._sums = recount = Recount(store, slot, is_too_large)
             store.follow(recount)
         if store.flush_stamps[slot] != self._flush_stamp:
@@ -176,7 +176,7 @@ class Verifier:
         store = self.store
         if store.capabilities.is_remote or now_s < self._next_s:
             return None  # a remote store would have to load everything again and again
-        if store.capabilities.is_on_disk and store.writes < self._next_writes and not self.suspects:
+        if store.walks_on_disk and store.writes < self._next_writes and not self.suspects:
             return None
         check, self._check = self._check or self._next_check(), None
         if check is None:
@@ -185,7 +185,7 @@ class Verifier:
             self._check = None if check.step() else check
         if self._check is None:
             self.suspects.discard(check.slot)
-        if store.capabilities.is_on_disk:
+        if store.walks_on_disk:
             self._next_writes = store.writes + check.read
             self._checked[check.slot] = store.sums[check.slot]
             self._next_s = now_s + check.read / _RECORDS_A_SECOND

@@ -24,6 +24,8 @@ COLLECTION = "tombstone collection"
 """The name of the side job."""
 RECORDS_A_TURN, _CELLS_A_TURN = 20_000, 10_000
 """The most records and elements that are checked in one turn."""
+_DISK_COST = 5
+"""A record on a disk takes so many times as long."""
 
 
 @define(eq=False)
@@ -133,7 +135,7 @@ class Collector:
         found: list[tuple[int, int]] = []
         looked, records = 0, self.store.records
         most = self.store.slots_to_collect(len(self._slots))
-        records_max = RECORDS_A_TURN // self.store.read_cost
+        records_max = RECORDS_A_TURN // _DISK_COST if self.store.walks_on_disk else RECORDS_A_TURN
         while self._slots and looked < records_max and len(found) < most:
             slot, horizon = self._slots.popleft()
             looked += len(records[slot]) + 1

@@ -274,7 +274,7 @@ class RangeComparison:
         store = self.repairing.roster.store
         page = [self._slot_keys(slot, store.digests(slot)) for slot in slots]
         size = sum([len(one.digests) // 2 for one in page])
-        self._pace(size * (_COSTLY_KEY_BYTES if store.read_cost > 1 else _KEY_BYTES))
+        self._pace(size * (_COSTLY_KEY_BYTES if store.walks_on_disk else _KEY_BYTES))
         self._ask(CompareKeys(page), self._keys)
 
     def _keys(self, answer: list[SlotDifference]) -> None:

@@ -71,7 +71,7 @@ class RocksStore(InCore):
 
     capabilities: ClassVar[Capabilities] = ENGINES["rocksdb"]
     fetches: ClassVar[bool] = True
-    read_cost: ClassVar[int] = 5
+    walks_on_disk: ClassVar[bool] = True
     disk: Disk = field(kw_only=True)
     room: Callable[[], int] = field(kw_only=True)
     """Returns the free bytes on the disk."""
