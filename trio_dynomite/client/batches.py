@@ -7,27 +7,33 @@ from typing import Any
 from trio_dynomite.client.calls import PIPELINE, READS, first_error
 from trio_dynomite.client.commands import Command
 from trio_dynomite.client.errors import ConnectionError
-from trio_dynomite.client.link import Call, Link, unknown
+from trio_dynomite.client.link import Call, Link, Way, unknown
 from trio_dynomite.client.refusals import SKIPPED, is_refusal
 from trio_dynomite.client.router import Router
 
 Request = tuple[Command, int, bytes]
 """A command, its place in the routing table, and its bytes."""
+_ALONE = Way.ALONE
+_SHARED_MAX = 64
+"""A longer part may have so many large replies that other callers would time out behind them."""
 
 
 class Batch:
     """A pipeline in flight. `final` gets the replies of all its parts, in the order of the commands."""
 
-    __slots__ = ("command", "final", "parts", "replies", "requests")
+    __slots__ = ("alone", "command", "final", "parts", "replies", "requests", "timeout")
 
     def __init__(self, final: Call, requests: Sequence[Request], *, has_writes: bool = False) -> None:
         self.final = final
+        self.timeout = final.deadline - final.started
         self.requests = requests
         only_reads = not has_writes and all(command.is_read for command, _, _ in requests)
         self.command = READS if only_reads else PIPELINE
         self.replies: list[Any] = [None] * len(requests)
         self.parts: dict[Call, None] = {}
         """The parts that have not ended."""
+        self.alone: list[Call] = []
+        """Those with a connection of their own, which the caller releases."""
 
     def send(self, router: Router) -> None:
         """Send each node its commands in one piece.
@@ -54,9 +60,11 @@ class Batch:
 
 
 class Part(Call):
-    """The commands of a pipeline that one connection takes, in their order."""
+    """The commands of a pipeline that one connection takes, in their order.
 
-    __slots__ = ("at", "batch", "count", "indices", "refusals")
+    A long part has a connection of its own, and its timeout begins anew with each reply."""
+
+    __slots__ = ("at", "batch", "count", "indices", "refusals", "way")
 
     def __init__(self, batch: Batch, indices: Sequence[int]) -> None:
         final, requests = batch.final, batch.requests
@@ -74,6 +82,9 @@ class Part(Call):
             final.owner, final.level, batch.command, place, request, final.started, final.deadline
         )
         batch.parts[self] = None
+        self.way = _ALONE if self.count > _SHARED_MAX else Way.SHARED
+        if self.way is _ALONE:
+            batch.alone.append(self)
 
     def done(self, reply: Any) -> None:
         """Store the next reply."""
@@ -81,6 +92,9 @@ class Part(Call):
             at = self.at
             self.batch.replies[self.indices[at]] = reply
             self.at = at + 1
+            if self.way is _ALONE and not self.refusals:
+                final = self.batch.final
+                self.deadline = final.deadline = max(self.owner.now + self.batch.timeout, final.deadline)
             if at + 1 == self.count:
                 self._end(is_sent=True)
 

@@ -1,7 +1,9 @@
 """Periodic work: deadlines, silent nodes, new attempts."""
 
+from collections.abc import Sequence
 from math import inf
 
+from trio_dynomite.client.batches import Part
 from trio_dynomite.client.connections import Connections
 from trio_dynomite.client.hedging import Hedging
 from trio_dynomite.client.link import Call, Link, State, Way
@@ -110,7 +112,8 @@ class Maintenance:
         if link.on_push is not None and now - link.quiet_since >= _LISTENER_PING_S + router.options.silence:
             self._give_up(link, now)
         if link.is_private:
-            return  # blocking commands may take long
+            self._leave_private(link, now)
+            return
         if link.node.silent is None:
             router.events["silent_nodes"] += 1
             link.node.silent = link
@@ -119,18 +122,25 @@ class Maintenance:
             router.refresh_soon(now)
             router.arrange()
         # The connection of another pool may have noticed the silence first, but this one has its own reads.
-        for call in dict.fromkeys(link.waiting):
-            if (
-                call.command.is_read
-                and call.way is Way.SHARED
-                and call.link is link
-                and self._has_other(call)
-            ):
-                for again in call.lost(is_sent=True):
-                    router.retry(again, link)
+        self._move_reads(link, [call for call in link.waiting if call.way is Way.SHARED])
         # A slow command silences a connection, too, but its caller still waits.
         if now - link.quiet_since >= _GONE_S and (not link.waiting or link.waiting[0].is_over):
             self._drain(link, now)
+
+    def _leave_private(self, link: Link, now: float) -> None:
+        """Blocking commands may take long, but pipelines may not. The shared connection judges their node."""
+        calls = (*link.waiting, *link.early)
+        if parts := [call for call in calls if isinstance(call, Part) and not call.is_over]:
+            shared = self.router.pool(link.level).link(link.node.address)
+            if shared.is_up and not shared.waiting:
+                self.discovery.measure(shared, now)
+            self._move_reads(link, parts)
+
+    def _move_reads(self, link: Link, calls: Sequence[Call]) -> None:
+        for call in dict.fromkeys(calls):
+            if call.command.is_read and call.link is link and self._has_other(call):
+                for again in call.lost(is_sent=True):
+                    self.router.retry(again, link)
 
     def _drain(self, link: Link, now: float) -> None:
         """Close a dead connection once no caller waits for it. New calls would put that off forever."""

@@ -131,8 +131,9 @@ class Router:
 
     def send(self, call: Call, link: Link, *, asks: bool = False) -> None:
         """Send a call to the node of a connection; with `asks`, for a slot that is moving there."""
-        if isinstance(call, Exchange) and call.way is Way.ALONE:
-            call.sent_s = max(call.sent_s, self.now)
+        if call.way is Way.ALONE:
+            if isinstance(call, Exchange):
+                call.sent_s = max(call.sent_s, self.now)
             link = self.pool(call.level).reserve(link.node.address)
             link.is_watching, link.is_asked = call.command is WATCH, asks
         if asks or link.is_asked:
@@ -193,14 +194,15 @@ class Router:
     def _take_back(self, call: Call) -> None:
         """Note that a call is with no node."""
         link, call.link = call.link, None
-        if not isinstance(call, Exchange):
-            return
-        call.replies = []
-        if link is not None and call.way is Way.ALONE:
-            blocked_s = min(max(self.now - call.sent_s, 0.0), call.blocks_s)
-            call.deadline, call.blocks_s = call.deadline + blocked_s, call.blocks_s - blocked_s
-            if call.reword is not None and call.blocks_s < inf:
-                call.request = call.reword(call.blocks_s)
+        is_alone = link is not None and call.way is Way.ALONE
+        if isinstance(call, Exchange):
+            call.replies = []
+            if is_alone:
+                blocked_s = min(max(self.now - call.sent_s, 0.0), call.blocks_s)
+                call.deadline, call.blocks_s = call.deadline + blocked_s, call.blocks_s - blocked_s
+                if call.reword is not None and call.blocks_s < inf:
+                    call.request = call.reword(call.blocks_s)
+        if link is not None and is_alone:
             self.release(link)
 
     def _ask_another(self, call: Call, link: Link) -> bool:

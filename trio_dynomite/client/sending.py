@@ -173,7 +173,7 @@ class Sender[S: (str, bytes)](AsyncCommands[S]):
             io.change(batch.send, core)
             replies: list[Any] = await io.reply(final, batch.parts)
         finally:
-            io.change(_retire, core, final, batch.parts)
+            io.change(_retire, core, final, [*batch.parts, *batch.alone])
         return replies
 
     async def _exchange(

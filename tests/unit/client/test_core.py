@@ -433,3 +433,65 @@ def test_a_user_who_may_not_send_info_writes_in_the_own_datacenter(second) -> No
 
     assert not client.writes_far()
     assert not client.core.directory.is_redis_cluster
+
+
+def long_pipeline(client: Virtual, count: int = 100) -> tuple[Asked, Batch, Part]:
+    """Send reads of one key, with a timeout of 3 s."""
+    words, now = ("GET", "k"), client.timeline.now_s
+    final = Asked(client.core, "", WHOLE, 0, b"", now, now + 3)
+    batch = Batch(final, [(lookup(words), 0, packed(words))] * count)
+    batch.send(client.core)
+    (part,) = batch.parts
+    return final, batch, part
+
+
+def test_long_pipeline_has_a_connection_of_its_own_and_gives_it_back() -> None:
+    client = Virtual(SimulatedCluster(ADDRESSES))
+    links = []
+    for count in (64, 65, 65):
+        final, batch, part = long_pipeline(client, count)
+        links.append(part.link)
+        assert client.until_over(final) == [[None] * count]
+        for one in batch.alone:
+            client.core.retire(one)
+
+    assert [link.is_private for link in links] == [False, True, True]
+    assert links[1] is links[2]
+
+
+def test_long_pipeline_times_out_only_without_a_reply() -> None:
+    client = Virtual(SimulatedCluster(ADDRESSES), silence=60)
+    final, _, part = long_pipeline(client)
+    link = part.link
+    client.until_over(final)
+    client.core.retire(part)
+    link.transport = None  # so the node hears nothing more, and the test makes the replies
+    final, _, part = long_pipeline(client)
+
+    for _ in range(5):
+        client.cluster.run_for(2)
+        client.core.now = client.timeline.now_s
+        part.done(b"large")
+    client.cluster.run_for(2.5)
+    assert not final.is_over
+    client.cluster.run_for(1)
+
+    assert final.outcome[:5] == [b"large"] * 5
+    assert isinstance(final.outcome[5], ClientError)
+
+
+@pytest.mark.parametrize("is_connected", [False, True])
+def test_long_pipeline_of_reads_leaves_a_node_that_hangs(is_connected: bool) -> None:
+    client = Virtual(SimulatedCluster(ADDRESSES))
+    final, _, part = long_pipeline(client, 100 if is_connected else 1)
+    node = part.link.node
+    client.until_over(final)
+    client.core.retire(part)
+    client.cluster.pause(NAMES[ADDRESSES.index(node.address)])
+
+    final, _, part = long_pipeline(client)
+
+    assert part.link.node is node
+    assert client.until_over(final) == [[None] * 100]
+    client.cluster.run_for(2)
+    assert node.silent is not None
