@@ -21,6 +21,8 @@ SHORT = 128
 """A value up to this size costs about as much as the argument that names it, and is not counted."""
 UNCOUNTED = 16 << 20
 """The native core counts nothing, so it leaves a request to Python when the reply has so many bytes."""
+LIGHT_BYTES = 64 << 10
+"""Replies up to this size do not take turns."""
 TOO_OFTEN = f"ERR a request can repeat {REPEATED_MAX >> 20} MB of values, and this one needs more"
 TOO_LONG = "ERR the reply is too long for the memory of the node: read less at a time"
 TOO_LARGE = "ERR the transaction is too large for the memory of the node, and has written nothing: divide it"

@@ -390,8 +390,12 @@ cdef class Client:
         self.is_waiting = True
         self.keep(data)
 
+    def has_replies(self) -> bool:
+        """Whether replies are made or awaited, and not sent."""
+        return self.out.size > 0 or self.division is not None
+
     def go_on(self) -> None:
-        """End the wait for storage, or that of `keep_back`."""
+        """End the wait for storage or room, or that of `keep_back`."""
         self.is_waiting = False
         self.resumed.append(self)
 

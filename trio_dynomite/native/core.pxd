@@ -22,6 +22,7 @@ cdef class Core:
     cdef public bint pauses_writes  # CLIENT PAUSE WRITE
     cdef public bint is_gated  # whether replies must wait for storage (`storage/gate.py`)
     cdef public bint is_congested  # as in the store
+    cdef public bint is_crowded, takes_light  # `server/connection/outflow.py`
     cdef public object when_here, when_writable, is_wary  # the store's
     # Whether quorum writes of several keys are for the transaction coordinator (`locks/spanning.py`).
     cdef public bint is_wide
@@ -64,6 +65,7 @@ cdef class Core:
     cdef int _keep(self, Client client, const uint8_t* at, size_t wanted, int need) except -1
     cdef const uint8_t* _fetch(self, Client client, Request* request, list missing) except NULL
     cdef bint _waits_to_write(self, Client client, ReplicaSet replica_set, Request* request) except -1
+    cdef bint _waits_for_room(self, Client client, ReplicaSet replica_set, Request* request) except -1
     cdef list _missing(self, Request* request, list missing)
     cdef int _queue(self, Client client, Command asked) except -1
     cdef int _need(self, Client client, ReplicaSet replica_set, Request* request) except? -100

@@ -34,6 +34,8 @@ class Core:
     sampled: list[list[bytes]]
     shortcuts: ModuleType
     make_pop: Callable[..., Any]
+    is_crowded: bool
+    takes_light: bool
     lease_of: Callable[[Any], tuple[float, Sequence[set[bytes]]]]
     bundles: list[Bundle]
     resumed: list[Client]

@@ -38,6 +38,7 @@ from trio_dynomite.native.table cimport EXEC, MULTI, PING, REGULAR, SESSION, TRA
 from trio_dynomite.native.tallies cimport Tallies
 
 from trio_dynomite.commands.long_replies import LongReply
+from trio_dynomite.commands.repeats import LIGHT_BYTES
 from trio_dynomite.commands.spec import MESSAGE
 from trio_dynomite.data.containers import is_on_disk
 from trio_dynomite.data.record import COUNTS, has_body
@@ -59,8 +60,10 @@ cdef enum:
     AHEAD = 64  # requests whose records are fetched together
     PUSHED_BYTES = 1 << 16  # more unsent messages are left to Python, which limits them
     GROUP_BYTES = 4 * LONG_BYTES  # when a group has made more, Python decides about its other requests
+    BUNDLE_BYTES = 64 * LONG_BYTES  # the same for the reads of all clients: both rooms of `outflow.py`
 
 cdef int _MESSAGE = MESSAGE
+cdef size_t _LIGHT_BYTES = LIGHT_BYTES
 cdef int64_t _AHEAD_NS = 10_000_000
 """How long after the beginning of Python's turn the core may go on. Only Python checks the node's leases."""
 cdef int64_t _DRIFT_MS = 2
@@ -283,6 +286,8 @@ cdef class Core:
                 if client.is_waiting:
                     break
                 continue
+            if self.is_crowded and replica_set is not None and self._waits_for_room(client, replica_set, &request):
+                break
             if replica_set is None:
                 need = 0 if _is_ping(client, asked, &request) else DECLINED
             elif is_transaction and (client.is_watching or client.is_queueing):
@@ -347,9 +352,12 @@ cdef class Core:
             self.unshown.append((client.session, data[:at - data]))
         if client.out.size:
             self.answered.append(client)
+        if at > data and _reply_bytes(client) > _LIGHT_BYTES:
+            client.session.connection.note_output(_reply_bytes(client))
+            self.runner.has_news |= self.is_crowded  # only a turn of Python ends that
         if client.division is not None:
             client.division.kinds |= self.unanswered
-            if unmade > 1 and not has_write:
+            if unmade and not has_write:
                 client.division.reads = divided[:at - divided]
             if not client.division.missing:
                 self._complete(client)
@@ -382,6 +390,14 @@ cdef class Core:
         """Let a write that would run here wait until storage has caught up."""
         if (<Command>request.command).writes and not replica_set.is_away:
             client.is_waiting = not self.when_writable(client.go_on)
+        return client.is_waiting
+
+    cdef bint _waits_for_room(self, Client client, ReplicaSet replica_set, Request* request) except -1:
+        """Let a request wait while the node has many long replies to send. Short strings need no estimate."""
+        if replica_set.asks[0] < 0 or (self.takes_light and self._size_of(request) < UNKNOWN_BYTES):
+            return False
+        client.is_waiting = not client.session.connection.has_room_for([arguments_of(request)], 0, client.go_on)
+        self.runner.has_news = True
         return client.is_waiting
 
     cdef list _missing(self, Request* request, list missing):
@@ -785,11 +801,13 @@ cdef class Core:
         cdef uint64_t digest
         cdef int clients = 1 if bundle is None else len(bundle.clients), number
         cdef list keys = [], digests = []
-        cdef size_t grown = self.runner.grown
+        cdef size_t most = GROUP_BYTES, grown = self.runner.grown
         self.enter()
         try:
             for number in range(clients):
                 asked, digest = PackedList(), 0
+                if bundle is not None:  # what was foreseen has found room already
+                    most = min(most + LONG_BYTES + _reply_bytes(bundle.clients[number]), <size_t>BUNDLE_BYTES)
                 for _ in range(requests.count if bundle is None else (<Portion*>bundle.portions.data)[number].count):
                     if _is_digest(data.at, data.end):
                         replies.append(b":%d\r\n" % digest)
@@ -798,7 +816,7 @@ cdef class Core:
                         return None
                     if (<Command>request.command).writes:
                         return None
-                    if replies.buffer.size + self.runner.grown - grown > GROUP_BYTES + number * LONG_BYTES:
+                    if replies.buffer.size + self.runner.grown - grown > most:
                         raise TooLargeError
                     if not self._read(replica_set, &request, resp, None if bundle is None else bundle.clients[number]):
                         raise TooLargeError
@@ -870,7 +888,7 @@ cdef class Core:
 
     def leave_to_python(self, Client client not None) -> bool:
         """Drop the replies that a client waits for, and have Python run those requests when all parts have ended.
-        Return False if they are not several reads."""
+        Return False if they are not only reads."""
         if client.division is None or client.division.reads is None or client.division.apart is not None:
             return False
         client.division.is_void = True

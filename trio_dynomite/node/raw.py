@@ -77,7 +77,7 @@ class RawNode:
     """Whether another `end` may have work, although the last one's output was sent without trouble."""
     end: Callable[[], None] = field(init=False)
     """Ends a turn: does the periodic work that is due, and writes everything to storage and connections."""
-    flushed: Callable[[], None] = lambda: None
+    flushed: Callable[[], None] = field(init=False)
     """Called when the connections have sent what they could."""
     _end_in_core: Callable[[], None] = field(init=False)
 
@@ -98,8 +98,8 @@ class RawNode:
         self.coordinator.roster.busy.on_busy = self.gossip.say_busy
         self.coordinator.disk.on_unstored = self.server.withhold
         self.end = in_order(*self._last_steps())
-        if self.native is not None:
-            self.flushed = in_order(*self.native.steps_when_flushed())
+        outflow, of_core = self.server.connections.outflow, self.native and self.native.steps_when_flushed()
+        self.flushed = in_order((outflow.go_on, filled(outflow, "is_crowded")), *(of_core or []))
         if self.native is not None and self.coordinator.store.gate is None:
             self.is_unfinished = self._watch_leftovers().has_any
 

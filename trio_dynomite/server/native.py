@@ -211,6 +211,11 @@ class NativeServer:
             known[database] = Rights(partial(grants, proxy(user), database=database))
         return known[database]
 
+    def held(self, name: bytes) -> tuple[int, int] | None:
+        """As in `Native`."""
+        self._learn()
+        return self.core.held(name)
+
     def for_groups(self) -> Bundles | None:
         """Return what runs the groups of peers, if the core may run any."""
         self._learn()
@@ -449,6 +454,7 @@ def native_server(server: Server) -> NativeServer | None:
     placer.set_homes(_rules_for_core(routing))
     core.make_pop = partial(Pop, core, coordinator.blocking)
     core.lease_of = coordinator.quorums.leased.lease_of
+    server.connections.outflow.core = core
     core.script_announces = partial(of_script, coordinator.router)
     core.read_chance = (
         0.0 if coordinator.router.read_repair is None else coordinator.router.read_repair.chance

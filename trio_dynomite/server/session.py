@@ -553,7 +553,17 @@ class Session:
         word = args[0].lower()
         if word in current_functions.COMMANDS and self.server.functions.holds(connection, args):
             return lambda: self.server.functions.has(connection)
+        if (outflow := self.server.connections.outflow).is_crowded and not self._has_room_for(args):
+            return lambda: outflow.holds(connection)
         return None
+
+    def _has_room_for(self, args: list[bytes]) -> bool:
+        queued, requests = self.state.transaction, [args]
+        if queued is not None:
+            if args[0].lower() != b"exec":
+                return True
+            requests = [words for _, words in queued.requests]
+        return self.connection.has_room_for(requests, self.state.database, self.connection.go_on)
 
     def _names_in(self, args: list[bytes]) -> list[bytes] | None:
         """Return the names of the keys that a command uses now; None if it does not name them all."""

@@ -297,7 +297,7 @@ def test_every_promise_is_kept_while_groups_wait_for_each_other(kind, monkeypatc
 )
 def test_every_promise_is_kept_while_groups_overtake_each_other(kind, monkeypatch) -> None:
     monkeypatch.setattr(serving.Serving, "_has_room", lambda self, acceptor: not acceptor.under_way)
-    monkeypatch.setattr(serving, "is_light", lambda requests, *_: crc32(b"".join(requests[0])) % 2)
+    monkeypatch.setattr(serving, "is_light", lambda requests, held: crc32(b"".join(requests[0])) % 2)
 
     check_all(kind, range(FIRST, FIRST + KIND_SEEDS), SHORT)
 

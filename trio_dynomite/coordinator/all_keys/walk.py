@@ -16,10 +16,10 @@ from attrs import define, evolve, field, frozen
 
 from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.cluster.replication.batch import Waiter, nothing_done, partly_done
-from trio_dynomite.commands.repeats import TOO_LONG
+from trio_dynomite.commands.repeats import LIGHT_BYTES, TOO_LONG
 from trio_dynomite.coordinator.all_keys import survey
 from trio_dynomite.coordinator.forwarding.group import REFUSED, Failure, Group, Unknown, final_reply
-from trio_dynomite.coordinator.limits.room import LIGHT_BYTES, Room, bytes_in
+from trio_dynomite.coordinator.limits.room import Room, bytes_in
 from trio_dynomite.coordinator.multi_key.scatter import failure_of
 from trio_dynomite.coordinator.replication.quorum import no_list
 from trio_dynomite.coordinator.routing.replica_sets import ReplicaSet

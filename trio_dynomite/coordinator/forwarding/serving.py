@@ -17,6 +17,7 @@ from trio_dynomite.cluster.links.packed import size_of
 from trio_dynomite.cluster.liveness.peer import Peer
 from trio_dynomite.cluster.replication.batch import overloaded
 from trio_dynomite.commands.refusals import quoted
+from trio_dynomite.commands.repeats import LIGHT_BYTES
 from trio_dynomite.commands.table import find
 from trio_dynomite.coordinator.forwarding.bundles import Bundles, Ran
 from trio_dynomite.coordinator.forwarding.parts import (
@@ -28,7 +29,6 @@ from trio_dynomite.coordinator.forwarding.parts import (
     undone,
 )
 from trio_dynomite.coordinator.forwarding.waiting_groups import WaitingGroups, is_light
-from trio_dynomite.coordinator.limits.room import LIGHT_BYTES
 from trio_dynomite.coordinator.requests.internal_commands import INTERNAL, uses_of
 from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.coordinator.requests.request import NOBODY, Request
@@ -233,7 +233,7 @@ class Serving:
         if not _postpones(acceptor) or (earlier and earlier.has_reads_like(group)):
             return False
         bundles = self.bundles()
-        return bundles is not None and is_light(group.requests, bundles.core.held, LIGHT_BYTES)
+        return bundles is not None and is_light(group.requests, bundles.core.held)
 
     def _begin(self, answer: Served, group: GroupEntry) -> None:
         acceptor, lane = answer.acceptor, group.lane

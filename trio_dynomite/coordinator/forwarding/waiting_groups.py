@@ -11,6 +11,7 @@ from math import inf
 
 from attrs import define, field
 
+from trio_dynomite.commands.repeats import LIGHT_BYTES
 from trio_dynomite.commands.table import find
 from trio_dynomite.coordinator.requests.internal_commands import INTERNAL, uses_of
 from trio_dynomite.data.uses import Use, elements_used
@@ -21,9 +22,9 @@ type Held = Callable[[bytes], tuple[int, int] | None]
 """Returns the bytes of a key's value and the number of its elements; None if it is not in memory."""
 
 
-def is_light(requests: Iterable[list[bytes]], held: Held, most: int) -> bool:
-    """Whether each request is expected to use at most so many bytes of its values."""
-    return all(_bytes_used(args, held) <= most for args in requests)
+def is_light(requests: Iterable[list[bytes]], held: Held) -> bool:
+    """Whether each request is expected to use only little of its values."""
+    return all(_bytes_used(args, held) <= LIGHT_BYTES for args in requests)
 
 
 def _bytes_used(args: list[bytes], held: Held) -> float:

@@ -8,8 +8,6 @@ from collections.abc import Callable, Sequence
 
 from attrs import define, field
 
-LIGHT_BYTES = 64 << 10
-"""Replies up to this size do not take turns."""
 _BYTES_MAX = 16 << 20
 _WORD_BYTES = 8
 

@@ -13,15 +13,19 @@ from typing import TYPE_CHECKING, Any, ClassVar, Protocol
 from attrs import define, field
 
 from trio_dynomite.commands.memcached.specs import shown_as
+from trio_dynomite.commands.repeats import LIGHT_BYTES
+from trio_dynomite.coordinator.forwarding.waiting_groups import is_light
 from trio_dynomite.coordinator.requests.announcements import Unanswered, refusal_after
 from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.coordinator.requests.postponed import UNWANTED, Postponed
+from trio_dynomite.data.databases import name_of
 from trio_dynomite.errors import UnreadableError
 from trio_dynomite.protocol.arrays import elements
 from trio_dynomite.protocol.pipe import Lost, Pipe
 from trio_dynomite.protocol.replies import OK, QUEUED, is_failure
 from trio_dynomite.server.connection.backlog import Backlog, Condition
 from trio_dynomite.server.connection.intake import Intake
+from trio_dynomite.server.connection.outflow import Outflow
 from trio_dynomite.server.connection.output import DEFAULT_LIMITS, OutputLimit, class_of
 from trio_dynomite.server.connection.reserve import Reserve
 from trio_dynomite.server.connection.skipping import Input, Skipping
@@ -118,6 +122,9 @@ class Native(Protocol):
     def rights_of(self, user: User, database: int) -> Rights:
         """Return what a limited user may do in a database."""
 
+    def held(self, name: bytes) -> tuple[int, int] | None:
+        """As `Held` in `forwarding/waiting_groups.py`."""
+
     def catch_up(self) -> None:
         """Count what the core has run."""
 
@@ -147,6 +154,7 @@ class Connections:
     full: dict[Connection, None] = field(factory=dict)
     """Those that wait for room for replies."""
     intake: Intake = field(factory=Intake)
+    outflow: Outflow = field(init=False)
     modes: int = 0
     """What makes the commands of all take the long path (`modes.py`)."""
     pushes_limits: Mapping[str, OutputLimit] = DEFAULT_LIMITS
@@ -154,6 +162,9 @@ class Connections:
     native: Native | None = None
     on_error: Callable[[Exception], None] = _fail
     """Called with an exception from a client's request. Its connection is closed, and the turn continues."""
+
+    def __attrs_post_init__(self) -> None:
+        self.outflow = Outflow(self.coordinator.turn)
 
     def end(self) -> None:
         """The turn is over: send the replies that have come, and close those that have nothing to do."""
@@ -315,6 +326,28 @@ class Connection:
         if self.input is not None:
             self.input.wait_for_turn(waits)
 
+    def has_room_for(self, requests: list[list[bytes]], database: int, go_on: Callable[[], None]) -> bool:
+        """Whether a crowded node runs these requests now (`outflow.py`). The native core calls it, too."""
+        native, of_key = self.shared.native, self.shared.coordinator.table.of_key
+
+        def held(key: bytes) -> tuple[int, int] | None:
+            name = name_of(database, key) if database else key
+            if not of_key(name).serves:
+                return 0, 1  # another node decides
+            return None if native is None else native.held(name)
+
+        return self.shared.outflow.admits(self, lambda: is_light(requests, held), go_on)
+
+    def note_output(self, size: int) -> None:
+        """Count the long replies of a run of commands. The native core calls it, too."""
+        if not self.is_closing:
+            self.shared.outflow.note(self, max(size, self.pipe.unsent))
+
+    @property
+    def has_sent_all(self) -> bool:
+        """As in `Receiver`."""
+        return not (self.pipe.unsent or self.queue or (self.client is not None and self.client.has_replies()))
+
     @property
     def commands_begun(self) -> int:
         """How many of its commands were read and are not delayed."""
@@ -464,7 +497,9 @@ class Connection:
         return self.stalled is not None or self.must_pause
 
     def count_run(self, made: int) -> None:
-        """Count the bytes of replies and effects that a run of commands has made, if it must wait."""
+        """Count the bytes of replies and effects that a run of commands has made."""
+        if made > LIGHT_BYTES:
+            self.note_output(made)
         if self.queue:
             self.postponed.hold(self.queue[-1], made)
 
@@ -582,6 +617,7 @@ class Connection:
         self.shared.of_redis.pop(self.state.id, None)
         self.shared.paused.pop(self, None)
         self.shared.intake.forget(self)
+        self.shared.outflow.forget(self)
         self.shared.coordinator.blocking.gone(self)
         self.session.forget()
 
