@@ -168,7 +168,7 @@ class Sender[S: (str, bytes)](AsyncCommands[S]):
         io = self._io.begin()
         core, deadline = io.core, started + self._timeout
         final = io.new_call(core, self._level, WHOLE, 0, b"", min(started, monotonic()), deadline)
-        batch = Batch(final, requests, has_writes=has_writes)
+        batch: Batch = Batch(final, requests, has_writes=has_writes)
         try:
             io.change(batch.send, core)
             replies: list[Any] = await io.reply(final, batch.parts)

@@ -15,6 +15,7 @@ from trio_dynomite.coordinator.replication import leased
 from trio_dynomite.testing.sim_client import ErrorReply
 from trio_dynomite.testing.sim_cluster import SimCluster
 
+pytestmark = pytest.mark.slow
 FAULTS = (
     lambda cluster: cluster.kill("a1"),
     lambda cluster: cluster.kill("a1", power=True),
