@@ -54,12 +54,12 @@ class Outflow:
     _light_bytes: int = 0
     _other_bytes: int = 0
     _waiting: dict[Receiver, tuple[int, Callable[[], None]]] = field(factory=dict)
-    """Each with its ticket, and what lets it go on."""
+    """Each with its place in the order, and what lets it go on."""
     _called: dict[Receiver, int] = field(factory=dict)
-    """The tickets of those that may try again. They may have to wait for a disk first."""
+    """The places of those that may try again. They may have to wait for a disk first."""
     _admitted: set[Receiver] = field(factory=set)
     """Those of them that have got room in this turn."""
-    _tickets: Iterator[int] = field(factory=count)
+    _places: Iterator[int] = field(factory=count)
 
     def note(self, receiver: Receiver, size: int) -> None:
         """Count the replies that a client has just made, or is about to."""
@@ -81,8 +81,8 @@ class Outflow:
             return True
         if self._light_bytes <= ROOM_BYTES and is_light():
             return True
-        ticket = self._called.pop(receiver) if receiver in self._called else next(self._tickets)
-        self._waiting[receiver] = ticket, go_on
+        place = self._called.pop(receiver) if receiver in self._called else next(self._places)
+        self._waiting[receiver] = place, go_on
         return False
 
     def holds(self, receiver: Receiver) -> bool:
