@@ -2,6 +2,7 @@
 
 from collections.abc import Awaitable, Callable, Sequence
 from copy import copy
+from itertools import chain
 from time import monotonic
 from typing import Any
 
@@ -168,12 +169,12 @@ class Sender[S: (str, bytes)](AsyncCommands[S]):
         io = self._io.begin()
         core, deadline = io.core, started + self._timeout
         final = io.new_call(core, self._level, WHOLE, 0, b"", min(started, monotonic()), deadline)
-        batch: Batch = Batch(final, requests, has_writes=has_writes)
+        batch = Batch(final, requests, has_writes=has_writes)
         try:
             io.change(batch.send, core)
             replies: list[Any] = await io.reply(final, batch.parts)
         finally:
-            io.change(_retire, core, final, [*batch.parts, *batch.alone])
+            io.change(_retire, core, final, chain(batch.parts, batch.alone))
         return replies
 
     async def _exchange(
