@@ -558,11 +558,10 @@ class Session:
         return None
 
     def _has_room_for(self, args: list[bytes]) -> bool:
-        queued, requests = self.state.transaction, [args]
-        if queued is not None:
-            if args[0].lower() != b"exec":
-                return True
-            requests = [words for _, words in queued.requests]
+        spec, queued = find(args), self.state.transaction
+        if spec is None or not spec.takes(len(args)) or (queued is not None and not spec.runs_queue):
+            return True
+        requests = [args] if queued is None else [words for _, words in queued.requests]
         return self.connection.has_room_for(requests, self.state.database, self.connection.go_on)
 
     def _names_in(self, args: list[bytes]) -> list[bytes] | None:

@@ -57,10 +57,12 @@ def test_small_requests_overtake(cluster) -> None:
     with_stopped_readers(cluster)
 
     light = cluster.connect("a1").send("GET short", "INCR n", "PING", "MULTI", "GET short", "EXEC")
+    wrong = cluster.connect("a1").send("GET", "EVAL", ["\0transaction"])
     heavy = cluster.connect("a1").send("HGETALL hash")
     cluster.wait(0.05)
 
     assert (light, heavy) == (["1", 1, "PONG", "OK", "QUEUED", ["1"]], [])
+    assert [reply[:3] for reply in wrong] == ["ERR"] * 3
 
 
 def test_clients_that_do_not_read_keep_nobody_waiting_for_long(cluster) -> None:
