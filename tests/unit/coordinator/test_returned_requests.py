@@ -439,9 +439,28 @@ def test_cross_shard_transactions_with_long_replies_take_turns(monkeypatch) -> N
     assert max(sizes) == 4
 
 
-def test_request_that_finds_no_room_in_time_is_refused_and_has_not_run(monkeypatch) -> None:
+@with_and_without_core
+def test_requests_wait_for_room_beyond_their_deadline_and_run_once(uses_core, monkeypatch) -> None:
+    cluster = SimCluster.started(settings={"cluster.primaries": "one rack"}, uses_core=uses_core)
+    cluster.start_proxies("p1")
+    cluster.ask("p1", "SET {t}a 1")
+    pipelines = ["GET {t}a", "MGET {t}a {t}b", "INCR n", "MULTI; INCR m; EXEC", "INCR o; GET o; INCR o"]
+
+    with monkeypatch.context() as patch:
+        patch.setattr(serving, "_PEER_BYTES", -1)
+        sent = [cluster.connect("p1").send(*one.split("; ")) for one in pipelines]
+        cluster.wait(15)
+        assert sent == [[], [], [], ["OK", "QUEUED"], []]
+    cluster.wait(1)
+
+    assert sent == [["1"], [["1", None]], [1], ["OK", "QUEUED", [1]], [1, "1", 2]]
+    assert cluster.ask("p1", "MGET n m o") == ["1", "1", "2"]
+
+
+def test_request_of_the_last_release_that_finds_no_room_in_time_is_refused(monkeypatch) -> None:
     cluster = SimCluster.started(settings={"cluster.primaries": "one rack"})
     cluster.start_proxies("p1")
+    monkeypatch.setattr(serving, "_postpones", lambda acceptor: False)
 
     with monkeypatch.context() as patch:
         patch.setattr(serving, "_PEER_BYTES", -1)

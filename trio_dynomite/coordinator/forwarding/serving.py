@@ -1,9 +1,9 @@
 """Serve the requests that peers forward to this node.
 
 A short request can make many megabytes. So no group runs while earlier ones have too many under way. If its
-sender can postpone it, it is returned (`requests/postponed.py`). Otherwise it waits here until there is room
-or its deadline has passed. Light groups have a room of their own, so a greedy client slows only those like it
-(`waiting_groups.py`).
+sender can postpone it, it is returned (`requests/postponed.py`). The first one of a client waits here for
+room, and is returned only before it would get late. Light groups have a room of their own, so a greedy client
+slows only those like it (`waiting_groups.py`).
 """
 
 from collections.abc import Callable
@@ -113,6 +113,11 @@ class Served(Answer, eq=False):
         """Answer the requests of the group. Those without a reply are returned."""
         self._answer(replies, self.clock)
 
+    def give_back(self) -> None:
+        """Return all its requests."""
+        self.stop_lane()
+        self.have(0, [])
+
     def refuse(self) -> None:
         """Report that nothing was done."""
         self.stop_lane()
@@ -175,19 +180,30 @@ class Serving:
         for group in groups.entries:
             earlier = self.waiting.get(acceptor)
             if (earlier and earlier.has_lane_of(group)) or not self._take(acceptor, group, earlier):
-                self.waiting.setdefault(acceptor, WaitingGroups(self.roster.store.slot_of)).add(group)
+                waiting = self.waiting.setdefault(acceptor, WaitingGroups(self.roster.store.slot_of))
+                waiting.add(group, self.turn.steady_ms)
 
     def go_on(self) -> None:
         """Serve the waiting groups that have room now, or are late. Each turn looks at them."""
         self.update_time()
         for acceptor, groups in list(self.waiting.items()):
             count = len(groups)
-            while groups and not acceptor.is_closed and self._take(acceptor, groups.first, None):
+            while groups and not acceptor.is_closed and self._take_first(acceptor, groups):
                 groups.remove_first()
             if acceptor.is_closed or not groups:
                 del self.waiting[acceptor]
             elif len(groups) < count:
                 self.waiting[acceptor] = self.waiting.pop(acceptor)
+
+    def _take_first(self, acceptor: Acceptor, groups: WaitingGroups) -> bool:
+        """As `_take`. A group goes back in time, since a postponed one has no deadline."""
+        group = groups.first
+        if self._take(acceptor, group, None):
+            return True
+        if not (_postpones(acceptor) and groups.is_halfway(self.turn.steady_ms)):
+            return False
+        Served(acceptor, group.number, 0, group.lane, group.again).give_back()
+        return True
 
     def before_flush(self) -> None:
         """Ask for another turn if answers leave in this one. If the sockets take all, nothing else would."""
@@ -217,8 +233,7 @@ class Serving:
             self._begin(answer, group)
             acceptor.overtaken += acceptor.under_way - before
         elif _may_return(acceptor, group):
-            answer.stop_lane()
-            answer.have(0, [])
+            answer.give_back()
         else:
             return False
         return True
@@ -323,7 +338,7 @@ class Serving:
             is_served = bool(answer.again) and not answer.lane and len(requests) > 1
             if is_served:
                 answer.weigh(_PEER_BYTES + 1)  # the replies were made in vain, which must not fill a turn
-                answer.have(0, [])
+                answer.give_back()
         answer.weigh(self.load.waiting_bytes + bundles.core.grown - before - requests.size)
         return is_served
 

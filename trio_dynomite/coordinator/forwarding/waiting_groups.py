@@ -8,6 +8,7 @@ keys: such writes are in its lane, and such reads have its slots.
 from collections import Counter, defaultdict, deque
 from collections.abc import Callable, Iterable
 from math import inf
+from typing import NamedTuple
 
 from attrs import define, field
 
@@ -48,12 +49,18 @@ def _keys_of(args: list[bytes]) -> list[bytes]:
         return []  # it is refused when it runs
 
 
+class _Waiting(NamedTuple):
+    group: GroupEntry
+    slots: list[int]
+    halfway_ms: float
+
+
 @define(eq=False)
 class WaitingGroups:
     """Those of one connection, in their order."""
 
     slot_of: Callable[[bytes], int]
-    _groups: deque[tuple[GroupEntry, list[int]]] = field(factory=deque)
+    _groups: deque[_Waiting] = field(factory=deque)
     _lanes: Counter[int] = field(factory=Counter)
     _slots: Counter[int] = field(factory=Counter)
 
@@ -63,18 +70,22 @@ class WaitingGroups:
     @property
     def first(self) -> GroupEntry:
         """The one that has waited longest."""
-        return self._groups[0][0]
+        return self._groups[0].group
 
-    def add(self, group: GroupEntry) -> None:
+    def is_halfway(self, now_ms: float) -> bool:
+        """Whether `first` has waited for half of the time that it had."""
+        return now_ms >= self._groups[0].halfway_ms
+
+    def add(self, group: GroupEntry, now_ms: float) -> None:
         """Let a group wait."""
         slots = self._slots_read(group)
-        self._groups.append((group, slots))
+        self._groups.append(_Waiting(group, slots, (now_ms + group.until_ms) / 2))
         self._lanes[group.lane] += 1
         self._slots.update(slots)
 
     def remove_first(self) -> None:
         """Note that `first` has been taken."""
-        group, slots = self._groups.popleft()
+        group, slots, _ = self._groups.popleft()
         self._lanes[group.lane] -= 1
         self._slots.subtract(slots)
         if not self._lanes[group.lane]:

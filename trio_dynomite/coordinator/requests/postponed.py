@@ -2,12 +2,12 @@
 
 So a node that has many replies and effects under way for a peer **returns** its further requests without
 running them (`forwarding/serving.py`). They are then **postponed**: they have no deadline, and are sent again
-when their client has room for the replies. The first one that is sent again waits at that node, if it must.
+when their client has room for the replies. The first one that is sent again waits at that node for a while.
 
 Writes, and the reads behind them, stay in their lane, which keeps their order. Other reads are in no lane.
 Those of one key must still run in order. So the later reads on that replica set are postponed, too, even if
-they have come back with a reply. A read may be returned only if it is sent **ahead**, while an earlier read
-of its client is still with another node.
+they have come back with a reply. A read is returned at once only if it is sent **ahead**, while an earlier
+read of its client is still with another node.
 
 Each returned read has cost the time of two nodes. So a client has a **window** of reads that may be under
 way. It grows by one with each reply, and shrinks by one with each return.
