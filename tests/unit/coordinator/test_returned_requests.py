@@ -297,7 +297,7 @@ def test_every_promise_is_kept_while_groups_wait_for_each_other(kind, monkeypatc
 )
 def test_every_promise_is_kept_while_groups_overtake_each_other(kind, monkeypatch) -> None:
     monkeypatch.setattr(serving.Serving, "_has_room", lambda self, acceptor: not acceptor.under_way)
-    monkeypatch.setattr(serving, "is_light", lambda requests, held: crc32(b"".join(requests[0])) % 2)
+    monkeypatch.setattr(serving, "expected_bytes", lambda some, held: crc32(b"".join(some[0])) % 2 * 9 * MB)
 
     check_all(kind, range(FIRST, FIRST + KIND_SEEDS), SHORT)
 
@@ -307,6 +307,7 @@ def behind_greedy_clients(monkeypatch) -> tuple[SimCluster, list[list]]:
     cluster = SimCluster.started(settings={"cluster.primaries": "one rack"})
     cluster.start_proxies("p1")
     cluster.ask("p1", ["SET", "long", "x" * MB], ["RPUSH", "q", *["y" * 1000] * 500], "SET {long}small 1")
+    cluster.ask("p1", ["SET", "page", "p" * 100_000])
     monkeypatch.setattr(serving.Serving, "_has_room", lambda self, acceptor: False)
     greedy = [cluster.connect("p1").send(*["GET long"] * 100) for _ in range(5)]
     cluster.wait(0.1)
@@ -334,10 +335,12 @@ def test_requests_on_small_values_overtake_those_on_large_ones(monkeypatch) -> N
     light = ["INCR n", "GET n", "GET none", "LINDEX q 9", script, "MULTI", "LPOP q", "INCR {q}n", "EXEC"]
 
     replies = cluster.connect("p1").send(*light)
+    lighter = cluster.connect("p1").send("GETEX page")
     heavy = [cluster.connect("p1").send(one) for one in ("LRANGE q 0 -1", "LPOP q 400", "GETEX long")]
     cluster.wait(0.2)
 
     assert replies == [1, "1", None, "y" * 1000, 500, "OK", "QUEUED", "QUEUED", ["y" * 1000, 1]]
+    assert lighter == ["p" * 100_000]
     assert not any(greedy + heavy)
     monkeypatch.undo()
     cluster.wait(2)

@@ -28,7 +28,7 @@ from trio_dynomite.coordinator.forwarding.parts import (
     spec_of,
     undone,
 )
-from trio_dynomite.coordinator.forwarding.waiting_groups import WaitingGroups, is_light
+from trio_dynomite.coordinator.forwarding.waiting_groups import WaitingGroups, expected_bytes
 from trio_dynomite.coordinator.requests.internal_commands import INTERNAL, uses_of
 from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.coordinator.requests.request import NOBODY, Request
@@ -66,6 +66,7 @@ _NODE_BYTES = 64 << 20
 """The same for all peers."""
 _SHARE_MAX = _NODE_BYTES // 4
 """What counts for all: not the many peers that have little, and not all of one that does not read."""
+_FAR_LESS = 4
 _POSTPONES = int(Ability.POSTPONES)
 
 
@@ -247,8 +248,14 @@ class Serving:
             return False
         if not _postpones(acceptor) or (earlier and earlier.has_reads_like(group)):
             return False
-        bundles = self.bundles()
-        return bundles is not None and is_light(group.requests, bundles.core.held)
+        if (bundles := self.bundles()) is None:
+            return False
+        size = expected_bytes(group.requests, bundles.core.held)
+        if size <= LIGHT_BYTES:
+            return True
+        if not earlier or acceptor.overtaken + size > _PEER_BYTES // 2:  # the rest is for the lightest
+            return False
+        return _FAR_LESS * size <= expected_bytes(earlier.first.requests, bundles.core.held)
 
     def _begin(self, answer: Served, group: GroupEntry) -> None:
         acceptor, lane = answer.acceptor, group.lane

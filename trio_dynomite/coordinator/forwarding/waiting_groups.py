@@ -1,8 +1,8 @@
 """The groups of a peer that wait until this node has room for their replies (`serving.py`). Pure.
 
-All clients of a proxy share its connection. So a **light** group, whose requests use only little of their
-values, may overtake the waiting ones. It is never ahead of what its own client has sent earlier for the same
-keys: such writes are in its lane, and such reads have its slots.
+All clients of a proxy share its connection. So a **light** group, whose requests use little of their values
+or far less than the first, may overtake them. It is never ahead of what its own client has sent earlier for
+the same keys: such writes are in its lane, and such reads have its slots.
 """
 
 from collections import Counter, defaultdict, deque
@@ -12,7 +12,6 @@ from typing import NamedTuple
 
 from attrs import define, field
 
-from trio_dynomite.commands.repeats import LIGHT_BYTES
 from trio_dynomite.commands.table import find
 from trio_dynomite.coordinator.requests.internal_commands import INTERNAL, uses_of
 from trio_dynomite.data.uses import Use, elements_used
@@ -23,9 +22,9 @@ type Held = Callable[[bytes], tuple[int, int] | None]
 """Returns the bytes of a key's value and the number of its elements; None if it is not in memory."""
 
 
-def is_light(requests: Iterable[list[bytes]], held: Held) -> bool:
-    """Whether each request is expected to use only little of its values."""
-    return all(_bytes_used(args, held) <= LIGHT_BYTES for args in requests)
+def expected_bytes(requests: Iterable[list[bytes]], held: Held) -> float:
+    """Estimate the most that one of these requests uses of its values."""
+    return max([_bytes_used(args, held) for args in requests], default=0)
 
 
 def _bytes_used(args: list[bytes], held: Held) -> float:

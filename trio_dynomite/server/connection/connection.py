@@ -14,7 +14,7 @@ from attrs import define, field
 
 from trio_dynomite.commands.memcached.specs import shown_as
 from trio_dynomite.commands.repeats import LIGHT_BYTES
-from trio_dynomite.coordinator.forwarding.waiting_groups import is_light
+from trio_dynomite.coordinator.forwarding.waiting_groups import expected_bytes
 from trio_dynomite.coordinator.requests.announcements import Unanswered, refusal_after
 from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.coordinator.requests.postponed import UNWANTED, Postponed
@@ -336,7 +336,7 @@ class Connection:
                 return 0, 1  # another node decides
             return None if native is None else native.held(name)
 
-        return self.shared.outflow.admits(self, lambda: is_light(requests, held), go_on)
+        return self.shared.outflow.admits(self, lambda: expected_bytes(requests, held) <= LIGHT_BYTES, go_on)
 
     def note_output(self, size: int) -> None:
         """Count the long replies of a run of commands. The native core calls it, too."""
