@@ -13,19 +13,20 @@ from trio_dynomite.client.router import Router
 
 Request = tuple[Command, int, bytes]
 """A command, its place in the routing table, and its bytes."""
-_ALONE = Way.ALONE
 _SHARED_MAX = 64
 """A longer part may have so many large replies that other callers would time out behind them."""
 
 
 class Batch:
-    """A pipeline in flight. `final` gets the replies of all its parts, in the order of the commands."""
+    """A pipeline in flight. `final` gets the replies of all its parts, in the order of the commands.
 
-    __slots__ = ("alone", "command", "final", "parts", "replies", "requests", "timeout")
+    They share one timeout, which begins anew with each reply: nobody knows in advance how large these are."""
+
+    __slots__ = ("alone", "command", "final", "heard_s", "parts", "replies", "requests", "timeout")
 
     def __init__(self, final: Call, requests: Sequence[Request], *, has_writes: bool = False) -> None:
         self.final = final
-        self.timeout = final.deadline - final.started
+        self.timeout, self.heard_s = final.deadline - final.started, final.started
         self.requests = requests
         only_reads = not has_writes and all(command.is_read for command, _, _ in requests)
         self.command = READS if only_reads else PIPELINE
@@ -62,7 +63,7 @@ class Batch:
 class Part(Call):
     """The commands of a pipeline that one connection takes, in their order.
 
-    A long part has a connection of its own, and its timeout begins anew with each reply."""
+    A long part has a connection of its own."""
 
     __slots__ = ("at", "batch", "count", "indices", "refusals", "way")
 
@@ -82,19 +83,27 @@ class Part(Call):
             final.owner, final.level, batch.command, place, request, final.started, final.deadline
         )
         batch.parts[self] = None
-        self.way = _ALONE if self.count > _SHARED_MAX else Way.SHARED
-        if self.way is _ALONE:
+        self.way = Way.ALONE if self.count > _SHARED_MAX else Way.SHARED
+        if self.way is Way.ALONE:
             batch.alone.append(self)
+
+    @property
+    def deadline(self) -> float:
+        """That of the whole pipeline."""
+        return self.batch.final.deadline
+
+    @deadline.setter
+    def deadline(self, deadline: float) -> None:
+        self.batch.final.deadline = deadline
 
     def done(self, reply: Any) -> None:
         """Store the next reply."""
         if not self.is_over:
-            at = self.at
-            self.batch.replies[self.indices[at]] = reply
+            at, batch = self.at, self.batch
+            batch.replies[self.indices[at]] = reply
             self.at = at + 1
-            if self.way is _ALONE and not self.refusals:
-                final = self.batch.final
-                self.deadline = final.deadline = max(self.owner.now + self.batch.timeout, final.deadline)
+            if (now := self.owner.now) > batch.heard_s and not self.refusals:
+                batch.heard_s, batch.final.deadline = now, max(now + batch.timeout, batch.final.deadline)
             if at + 1 == self.count:
                 self._end(is_sent=True)
 

@@ -459,22 +459,19 @@ def test_long_pipeline_has_a_connection_of_its_own_and_gives_it_back() -> None:
     assert links[1] is links[2]
 
 
-def test_long_pipeline_times_out_only_without_a_reply() -> None:
-    client = Virtual(SimulatedCluster(ADDRESSES), silence=60)
-    final, _, part = long_pipeline(client)
-    link = part.link
-    client.until_over(final)
-    client.core.retire(part)
-    link.transport = None  # so the node hears nothing more, and the test makes the replies
-    final, _, part = long_pipeline(client)
+def test_pipeline_times_out_only_without_a_reply_to_any_of_its_parts() -> None:
+    client, words = Virtual(SimulatedCluster(ADDRESSES)), ("GET", "k")
+    final = Asked(client.core, "", WHOLE, 0, b"", client.timeline.now_s, client.timeline.now_s + 3)
+    batch = Batch(final, [(lookup(words), 0, packed(words))] * 6)
+    first, behind = Part(batch, range(4)), Part(batch, range(4, 6))
 
-    for _ in range(5):
+    for part in (first, first, first, first, behind):
         client.cluster.run_for(2)
         client.core.now = client.timeline.now_s
         part.done(b"large")
-    client.cluster.run_for(2.5)
+    client.cluster.run_for(2)
     assert not final.is_over
-    client.cluster.run_for(1)
+    client.cluster.run_for(1.5)
 
     assert final.outcome[:5] == [b"large"] * 5
     assert isinstance(final.outcome[5], ClientError)
