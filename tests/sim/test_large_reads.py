@@ -58,7 +58,8 @@ def test_waiting_requests_on_the_same_keys_share_their_groups() -> None:
 
 
 def test_read_that_meets_a_new_ring_locks_groups() -> None:
-    cluster, keys = started(nodes=SIX, seeds="a1 b1 c1"), KEYS[:100]
+    """Only Python's reads do. The core leaves such a read to Python, which begins it in the new ring."""
+    cluster, keys = started(nodes=SIX, seeds="a1 b1 c1", uses_core=False), KEYS[:100]
     assert cluster.ask("b1", mset(1, keys)) == "OK"
     cluster.delay("p1", SIX, 0.02)
     values = repeat(cluster, cluster.connect("p1"), [[["MGET", *keys]]], 0)
