@@ -21,7 +21,8 @@ class Answer:
     replies: list[bytes] = field(factory=list)
     lanes: None = None
     request_id: None = None
-    acceptor: Any = field(factory=lambda: SimpleNamespace(writing=set(), under_way=0))
+    acceptor: Any = field(factory=lambda: SimpleNamespace(writing=set()))
+    is_crowded: bool = False
 
     def made(self, before: int) -> None:
         pass
