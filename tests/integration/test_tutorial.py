@@ -29,6 +29,8 @@ VARYING = (
 """Names of backups, times, sizes, and the load in the table of `status`."""
 LOOKS = ("trio-dynomite status", "trio-dynomite where")
 """These change nothing, and show another state for a while if the machine is busy."""
+WAITS = "a new cluster needs all its nodes and seeds: no answer has come"
+"""A node rightly warns of this if a busy machine starts another one seconds later."""
 
 
 def dialogue(page: Path) -> Iterator[tuple[str, str]]:
@@ -54,7 +56,7 @@ def supervisor(reader: Reader) -> Iterator[str]:
     with forking.on_terminal(cwd=reader.path, env=reader.environment) as (process, lines):
         printed = ""
         while "Stop:" not in printed and (line := next(lines, "")):
-            printed += line
+            printed += "" if WAITS in line else line
         try:
             yield printed
         finally:  # the supervisor also ends a node that is still frozen
