@@ -94,6 +94,7 @@ class Part(Call):
 
     @deadline.setter
     def deadline(self, deadline: float) -> None:
+        """Set it for all parts."""
         self.batch.final.deadline = deadline
 
     def done(self, reply: Any) -> None:
